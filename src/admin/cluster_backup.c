@@ -202,6 +202,8 @@ static void print_result(const char *name, const json_t *server) {
                      code && !error[0] ? "; DAMAGED: check-store says where" : "");
     if (code != NOT_DONE && error[0])
         print_safely(stdout, "%s: error: %s\n", name, error);
+    if (text_of(report, "warning")[0])
+        print_safely(stdout, "%s: warning: %s\n", name, text_of(report, "warning"));
     if (text_of(server, "previous_target")[0])
         print_safely(stdout, "%s: the backup of its earlier store is now in %s\n", name,
                      text_of(server, "previous_target"));

@@ -5,8 +5,12 @@
 #include <fcntl.h>
 #include <libgen.h>
 #include <limits.h>
+#include <linux/btrfs.h>
+#include <linux/magic.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "base/mem.h"
@@ -145,7 +149,23 @@ void path_write_absolute(Buf *out, Slice path) {
     buf_append(out, path);
 }
 
+static bool read_btrfs_id(const char *path, struct btrfs_ioctl_fs_info_args *out_info) {
+    struct statfs system;
+    if (statfs(path, &system) != 0 || (uint32_t)system.f_type != BTRFS_SUPER_MAGIC)
+        return false;
+    const int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const bool is_read = fd >= 0 && ioctl(fd, BTRFS_IOC_FS_INFO, out_info) == 0;
+    if (fd >= 0)
+        (void)close(fd);
+    return is_read;
+}
+
+/* Each subvolume of btrfs has a device number of its own. */
 bool path_is_on_same_file_system(const char *one, const char *other) {
+    struct btrfs_ioctl_fs_info_args ids[2] = {0};
     struct stat a, b;
-    return stat(one, &a) == 0 && stat(other, &b) == 0 && a.st_dev == b.st_dev;
+    if (stat(one, &a) != 0 || stat(other, &b) != 0)
+        return false;
+    return a.st_dev == b.st_dev || (read_btrfs_id(one, &ids[0]) && read_btrfs_id(other, &ids[1]) &&
+                                    memcmp(ids[0].fsid, ids[1].fsid, sizeof ids[0].fsid) == 0);
 }

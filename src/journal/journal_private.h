@@ -287,6 +287,10 @@ typedef enum EraseStage {
     ERASE_DROPPING, /* the log gives them up */
     ERASE_WIPING,
 } EraseStage;
+/* The erasures up to that one, and all copies of their messages, lie up to that segment. */
+typedef struct ErasureMark {
+    uint64_t erasure, segment; /* 0: there is no mark */
+} ErasureMark;
 typedef struct Eraser {
     SegmentNumbers corrupt; /* that wait for a pass */
     EraseCause cause;
@@ -298,7 +302,10 @@ typedef struct Eraser {
     uint64_t wipe;
     uint64_t written, wiped_before; /* bytes of the pass; of the log before it */
     uint64_t pause_end_ns, retry_ns;
-    unsigned failures; /* passes in a row after which segments stayed */
+    unsigned failures;         /* passes in a row after which segments stayed */
+    ErasureMark before_backup; /* of the last backup that has begun */
+    ErasureMark backed_up;     /* the same, if that backup had ended when the pass began */
+    uint64_t leaving_ns;       /* since when a backup waits for the next head; 0: none does */
 } Eraser;
 typedef enum EraseStep {
     ERASE_NOTHING, /* the cleaner may do something else */

@@ -14,6 +14,7 @@ backup_lib = static_library(
   'backup/aws_settings.c',
   'backup/backup_job.c',
   'backup/backup_key.c',
+  'backup/backup_room.c',
   'backup/download.c',
   'backup/earlier_data.c',
   'backup/fetch.c',

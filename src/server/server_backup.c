@@ -1,23 +1,31 @@
 /* When the server backs its store up: at each multiple of the interval since 1970, so that all
  * servers do it at the same time, and on the system request BACKUP, which cannot name a target.
  * On the main worker. */
+#include "base/arith.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/catalog/health/server_summary.h"
+#include "journal/maintenance/erase.h"
 #include "journal/maintenance/scrubber.h"
 #include "proto/json_members.h"
+#include "server/backup/backup_room.h"
 #include "server/backup/backup_thread.h"
 #include "server/backup/membership.h"
 #include "server/command/check_command.h"
 #include "server/server_private.h"
 #include "store/log/log_hold.h"
+#include "store/log/log_space.h"
 #include "store/tool/backup.h"
 
 enum {
     TICK_MS = 1000,
     RUNNING_TICK_MS = 50,
+    GROWING_TICK_MS = 100, /* while the store takes space that old backups may have to give back */
+    /* Erasures wait for a running backup until it is late by a part of the interval, or so long. */
+    LATE_SHARE = 4,
+    LATE_S_MIN = 10,
     CATCH_UP_S = 3,    /* from a start or a reload to a backup that was missed */
     RETRY_FIRST_S = 5, /* doubles with each failure, */
     RETRY_MAX_S = 600, /* up to this */
@@ -35,6 +43,10 @@ typedef struct ServerBackup {
     BackupStatus status;
     uint64_t settings; /* hash of what a running backup depends on */
     BackupThread *running, *last;
+    BackupThread *making_room; /* never while one is running */
+    bool may_free_room;        /* old backups may lie on the store's volume */
+    uint64_t free_bytes;       /* of that volume, at the last tick */
+    uint64_t growing_until_ns; /* GROWING_TICK_MS */
     VEC(Stopped) stopped;
     uint64_t runs;          /* that have ended since the server's start */
     uint64_t requested_run; /* backups go on until so many have */
@@ -47,7 +59,8 @@ typedef struct ServerBackup {
     /* Each tick visits the catalog's worker, which owns these meanwhile. */
     Gather visit;
     bool is_visiting, wants_scrub;
-    Buf shared; /* for the other servers */
+    bool is_starting, is_prepared; /* a backup is due; journal_prepare_backup has said yes */
+    Buf shared;                    /* for the other servers */
     BackupIdentity identity;
     Buf members; /* of identity */
 } ServerBackup;
@@ -79,7 +92,22 @@ static uint64_t hold_bytes_max(const Server *server) {
                : 0;
 }
 
+static int64_t next_multiple(const ServerBackup *backup, int64_t now_ns) {
+    const int64_t every_ns = backup->status.every_ns;
+    return every_ns ? (now_ns / every_ns + 1) * every_ns : INT64_MAX;
+}
+
+/* By the time of the last backup, so that no restart makes an erasure wait longer. */
+static bool is_on_schedule(const ServerBackup *backup) {
+    const BackupStatus *status = &backup->status;
+    const int64_t from_ns = status->last_success_ns ? status->last_success_ns : status->since_ns;
+    const int64_t late_ns = clock_wall_ns() - next_multiple(backup, from_ns);
+    return late_ns < 0 || (backup->retry_s == 0 && (late_ns < status->every_ns / LATE_SHARE ||
+                                                    late_ns < (int64_t)LATE_S_MIN * NS_PER_S));
+}
+
 static void hold_log(const ServerBackup *backup) {
+    log_hold_delay_erasures(log_of(backup->server), is_on_schedule(backup));
     log_hold_from(log_of(backup->server), backup->hold_from, hold_bytes_max(backup->server));
 }
 
@@ -95,12 +123,59 @@ void server_hold_unsent_log(const Server *server, LogOptions *log) {
     backup_status_done(&status);
 }
 
-/* ---- the schedule ---- */
+/* ---- room for the store ---- */
 
-static int64_t next_multiple(const ServerBackup *backup, int64_t now_ns) {
-    const int64_t every_ns = backup->status.every_ns;
-    return every_ns ? (now_ns / every_ns + 1) * every_ns : INT64_MAX;
+static bool may_remove_for_room(const Server *server) {
+    const BackupBlock *block = &server->options->backup;
+    return block->to.len && !target_is_s3(block->to) && block->keep_ns;
 }
+
+static void log_removals(const BackupOutcome *outcome) {
+    Buf reach = {0};
+
+    if (!outcome->removed_for_room || !outcome->status.shortened_ns)
+        return;
+    backup_write_reach(&reach, outcome->status.oldest_ns);
+    LOG_WARNING("the oldest backups were removed:", "%s; target=\"%.*s\" removed=%llu",
+                buf_text(&reach), SLICE_ARG(buf_slice(&outcome->status.target)),
+                (unsigned long long)outcome->removed_for_room);
+    buf_done(&reach);
+}
+
+static void take_room(ServerBackup *backup) {
+    const BackupOutcome *outcome =
+        backup->making_room ? backup_thread_outcome(backup->making_room) : NULL;
+
+    if (!outcome)
+        return;
+    log_removals(outcome);
+    if (outcome->report.len)
+        LOG_WARNING("old backups were not removed, though the store needs their room",
+                    "why=\"%.*s\"", SLICE_ARG(buf_slice(&outcome->report)));
+    backup->status.shortened_ns = outcome->status.shortened_ns;
+    backup->status.oldest_ns = outcome->status.oldest_ns;
+    backup->may_free_room = outcome->may_free_more;
+    (void)backup_thread_free(backup->making_room);
+    backup->making_room = NULL;
+}
+
+/* By what the log has measured. Returns whether that has changed, and is near the limit. */
+static bool consider_room(ServerBackup *backup) {
+    const Server *server = backup->server;
+    const uint64_t log_bytes = log_file_bytes(log_of(server));
+    const uint64_t free_bytes = minus_or_zero(log_capacity(log_of(server)), log_bytes);
+    const uint64_t wanted = backup_room_wanted(log_bytes, free_bytes);
+
+    if (!backup->may_free_room || free_bytes == backup->free_bytes)
+        return false;
+    backup->free_bytes = free_bytes;
+    if (free_bytes < wanted)
+        backup->making_room = backup_thread_make_room(server->options, server->store_dir,
+                                                      backup->identity, &backup->status);
+    return free_bytes / 4 < wanted;
+}
+
+/* ---- the schedule ---- */
 
 /* wait_s: unless the next multiple comes sooner; 0: at that multiple. */
 static void plan(ServerBackup *backup, int64_t wait_s) {
@@ -123,6 +198,7 @@ static void log_outcome(const ServerBackup *backup, const BackupOutcome *outcome
         LOG_ERR(outcome->code == STORE_DAMAGED ? "backup finished with an error" : "backup failed",
                 "target=\"%.*s\" why=\"%.*s\"", SLICE_ARG(target),
                 SLICE_ARG(buf_slice(&outcome->status.last_error)));
+    log_removals(outcome);
     if (outcome->is_on_same_file_system && !backup->status.last_success_ns)
         LOG_WARNING(BACKUP_ON_SAME_FILE_SYSTEM, "target=\"%.*s\"", SLICE_ARG(target));
     if (outcome->saved != OK)
@@ -150,8 +226,12 @@ static void take_outcome(ServerBackup *backup) {
     backup->last = backup->running;
     backup->running = NULL;
     backup->runs++;
-    if (outcome->code != STORE_NOT_DONE)
+    backup->free_bytes = 0;
+    if (outcome->code != STORE_NOT_DONE) {
         backup->hold_from = backup->status.last_segment;
+        backup->may_free_room =
+            outcome->is_on_same_file_system && may_remove_for_room(backup->server);
+    }
     if (outcome->code != STORE_NOT_DONE)
         backup->retry_s = 0;
     else if ((backup->retry_s = backup->retry_s ? 2 * backup->retry_s : RETRY_FIRST_S) >
@@ -186,6 +266,8 @@ static void visit_catalog(Gather *visit, Worker *here) {
 
     if (backup->wants_scrub && here->index == 0)
         (void)journal_scrub_now(backup->server->store);
+    if (backup->is_starting && here->index == 0)
+        backup->is_prepared = journal_prepare_backup(backup->server->store);
     if (!catalog)
         return;
     backup->identity = membership_identity(catalog, &backup->members);
@@ -202,22 +284,34 @@ static void begin_backup(ServerBackup *backup) {
                                           log_cipher(log), backup->identity, &backup->status);
 }
 
+static int64_t tick_ms(const ServerBackup *backup) {
+    if (is_busy(backup) || backup->is_starting || backup->making_room)
+        return RUNNING_TICK_MS;
+    return clock_mono_ns() < backup->growing_until_ns ? GROWING_TICK_MS : TICK_MS;
+}
+
 static void on_visited(Gather *visit) {
     ServerBackup *backup = CONTAINER_OF(visit, ServerBackup, visit);
     const Server *server = backup->server;
     const int64_t now_ns = clock_wall_ns();
 
     backup->is_visiting = backup->wants_scrub = false;
-    const bool is_blocked = collect_stopped(backup);
+    const bool is_free = !collect_stopped(backup) && !backup->running && !backup->making_room;
+    const bool was_prepared = backup->is_prepared;
+    backup->is_starting = backup->is_prepared = false;
     if (backup->is_closed || server->is_stopping || !backup->status.target.len)
         return;
     if (backup->due_ns > next_multiple(backup, now_ns)) /* the clock was set back */
         plan(backup, 0);
-    if (!backup->running && !is_blocked && is_due(backup, now_ns))
+    const bool is_wanted = is_free && is_due(backup, now_ns);
+    if (is_wanted && (was_prepared || !journal_store_is_erasing(server->store)))
         begin_backup(backup);
+    else if (is_wanted)
+        backup->is_starting = true;
+    else if (is_free && consider_room(backup))
+        backup->growing_until_ns = clock_mono_ns() + (uint64_t)TICK_MS * NS_PER_MS;
     hold_log(backup);
-    const int64_t tick_ns = (int64_t)(is_busy(backup) ? RUNNING_TICK_MS : TICK_MS) * NS_PER_MS,
-                  left_ns = backup->due_ns - now_ns;
+    const int64_t tick_ns = tick_ms(backup) * NS_PER_MS, left_ns = backup->due_ns - now_ns;
     tick_in(backup, left_ns > 0 && left_ns < tick_ns ? left_ns : tick_ns);
 }
 
@@ -229,6 +323,7 @@ static void on_tick(Timer *timer) {
         return;
     }
     take_outcome(backup);
+    take_room(backup);
     buf_clear(&backup->shared);
     server_write_backup(backup->server, &backup->shared);
     backup->is_visiting = true;
@@ -277,6 +372,14 @@ static void ask_for_backup_with_new_key(ServerBackup *backup) {
         LOG_WARNING("a restart forgets that a backup with the new key is due", "%s", "");
 }
 
+static void leave_behind(ServerBackup *backup, BackupThread **thread) {
+    if (!*thread)
+        return;
+    backup_thread_stop(*thread);
+    vec_push(&backup->stopped, ((Stopped){*thread, hash_of_target(backup)}));
+    *thread = NULL;
+}
+
 void server_configure_backup(Server *server) {
     const BackupBlock *block = &server->options->backup;
     ServerBackup *backup = server->backup;
@@ -290,17 +393,17 @@ void server_configure_backup(Server *server) {
     const uint64_t settings =
         hash_of_settings(buf_slice(&target), block, server->options->jetstream.key_mark);
     const bool has_changed = settings != backup->settings;
-    if (has_changed && backup->running) {
-        backup_thread_stop(backup->running);
-        vec_push(&backup->stopped, ((Stopped){backup->running, hash_of_target(backup)}));
-        backup->running = NULL;
+    if (has_changed) {
+        leave_behind(backup, &backup->running);
+        leave_behind(backup, &backup->making_room);
+        backup->may_free_room = may_remove_for_room(server);
+        backup->free_bytes = 0;
     }
     backup->settings = settings;
     if (!slice_equal(buf_slice(&target), buf_slice(&status->target)) ||
         !slice_equal(block->endpoint, buf_slice(&status->endpoint)))
         change_target(backup, buf_slice(&target), block->endpoint);
     buf_done(&target);
-    hold_log(backup);
 
     const int64_t due_before_ns = status->every_ns == block->every_ns ? backup->due_ns : INT64_MAX;
     status->every_ns = block->every_ns;
@@ -315,6 +418,7 @@ void server_configure_backup(Server *server) {
     plan(backup, has_missed || may_have_new_key ? CATCH_UP_S : 0);
     if (status->every_ns && due_before_ns < backup->due_ns) /* no reload puts a backup off */
         backup->due_ns = due_before_ns;
+    hold_log(backup);
     tick_in(backup, 0);
 }
 
@@ -325,13 +429,15 @@ void server_stop_backup(Server *server) {
     backup->is_closed = true;
     timer_cancel(server->main, &backup->timer);
     backup_thread_stop(backup->running);
+    backup_thread_stop(backup->making_room);
 }
 
 void server_end_backup(Server *server) {
     ServerBackup *backup = server->backup;
     if (!backup)
         return;
-    vec_push(&backup->stopped, ((Stopped){.thread = backup->running}));
+    leave_behind(backup, &backup->running);
+    leave_behind(backup, &backup->making_room);
     for (size_t i = 0; i < backup->stopped.len; i++)
         if (!backup_thread_free(backup->stopped.at[i].thread))
             LOG_WARNING("the server ends without waiting for a backup whose target does not answer",

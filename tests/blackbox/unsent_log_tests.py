@@ -102,22 +102,66 @@ def too_much_unsent_log_leaves_one_gap_that_the_list_shows(context):
         assert restore(server, before)["messages"] == 3 * KEYS
 
 
-@test()
-def an_erased_message_does_not_wait_for_a_backup(context):
+def is_on_disk(server, secret):
+    with contextlib.suppress(FileNotFoundError):
+        return any(secret in file.read_bytes() for file in Path(server.dir).glob("store/**/log/*"))
+    return True
+
+
+def publish_secret(server):
     secret = os.urandom(40)
-
-    def is_on_disk():
-        with contextlib.suppress(FileNotFoundError):
-            return any(secret in file.read_bytes() for file in Path(server.dir).glob("store/**/log/*"))
-        return True
-
-    with backed_up(context) as (server, _), Wire(server.port) as wire:
+    with Wire(server.port) as wire:
         wire.api("STREAM.CREATE.S", {"name": "S"})
-        wire.request("S", secret)
+        return secret, json.loads(wire.request("S", secret).data)["seq"]
+
+
+def erase(server, seq):
+    with Wire(server.port) as wire:
+        assert wire.api("STREAM.MSG.DELETE.S", {"seq": seq})["success"]
+
+
+def is_erasing(server):
+    return server.get("/jsz")["hw_store"]["erasing"]
+
+
+@test()
+def erasures_follow_the_next_backup_and_leave_no_gap(context):
+    with backed_up(context) as (server, _):
+        first, seq = publish_secret(server)
+        _, before = fill_and_delete(server)
+        until(lambda: held(server) >= 20 * MIB, "the cleaner has moved the message")
+        erase(server, seq)
+        server.kill()
+        server.start()
+        server.until_at_rest()
+        assert is_erasing(server) and is_on_disk(server, first)
+        in_head, seq = publish_secret(server)
+        erase(server, seq)
+        back_up(server)
+
+        later, seq = publish_secret(server)  # the pass takes its segment too
+        erase(server, seq)
+        until(lambda: "erased messages are gone" in server.log_text(), server.log_text)
+        assert not is_on_disk(server, first) and not is_on_disk(server, in_head)
+        assert is_erasing(server) and is_on_disk(server, later)
+        back_up(server)
+        until(lambda: not is_on_disk(server, later), server.log_text)
+        assert tool(server, "backup", "--verify")["gaps"] == []
+        assert restore(server, before)["messages"] == KEYS
+
+
+@test()
+def an_erasure_does_not_wait_for_a_backup_that_fails(context):
+    with backed_up(context) as (server, target):
+        secret, seq = publish_secret(server)
         fill_and_delete(server)
         until(lambda: held(server) >= 20 * MIB, "the cleaner has moved the message")
-        assert is_on_disk() and wire.api("STREAM.MSG.DELETE.S", {"seq": 1})["success"]
-        until(lambda: not is_on_disk(), server.log_text)
+        os.rename(f"{target}/n1", f"{target}/away")
+        Path(target, "n1").touch()
+        erase(server, seq)
+        reload(server, f'to: "{target}", every: 1s')
+        until(lambda: not is_erasing(server), server.log_text)
+        assert not is_on_disk(server, secret) and "the next backup is late" in server.log_text()
 
 
 @test()

@@ -383,6 +383,20 @@ def what_is_removed_from_a_full_disk_is_room_again(context):
     small_disk.space_comes_back(context.binary)
 
 
+@test
+def only_a_lack_of_space_removes_old_backups(context):
+    """As with a quota, the volume shows free space."""
+    server = context.server()
+    server.conf = f'server_name: n1\nbackup {{ to: "{server.dir}/store/backups", every: off }}\n'
+    with server:
+        for error, code, left in (0, 0, 1), (0, 0, 2), (errno.EMFILE, 2, 2), (errno.ENOSPC, 0, 2):
+            server.rule(CREATE if error else 0, error=error, count=1, pattern="/manifests/")
+            done = bad_sectors.tool(server, "backup")
+            manifests = os.listdir(f"{server.dir}/store/backups/n1/manifests")
+            must(done.returncode == code and len(manifests) == left, error, manifests, done)
+        must("backups reach back only to" in done.stdout, done)
+
+
 for one in (*copy_on_write.TESTS, *bad_sectors.TESTS):
     test(one)
 

@@ -4,11 +4,15 @@
  * due, makes checkpoints until the floor has passed the due segments, moves their live records out,
  * makes checkpoints until the log has given them up, and has the log wipe its files. The pause
  * after a pass grows with what the pass wrote, so a client that erases in a loop costs a fixed
- * rate. Segments with corrupt blocks get passes of their own, without the wipe and the pause. */
+ * rate. Segments with corrupt blocks get passes of their own, without the wipe and the pause.
+ *
+ * While the log is held for scheduled backups, a pass follows each backup. It completes the
+ * erasures from before that backup, whose segments are no longer held, and so leaves no gap. */
 #include "base/log.h"
 #include "base/sort.h"
 #include "io/clock.h"
 #include "journal/journal_private.h"
+#include "journal/maintenance/cleaner_private.h"
 #include "journal/maintenance/erase.h"
 #include "store/log/log_hold.h"
 #include "store/log/log_wipe.h"
@@ -26,6 +30,8 @@ enum {
     PAUSE_INTERVALS_MIN = 10,
     /* Segments that stayed are tried again after the pause, doubled for each failure, so often. */
     RETRY_DOUBLINGS_MAX = 8,
+    /* A backup waits so long for the log to leave its head. */
+    LEAVING_S_MAX = 3,
 };
 
 void journal_erase(JournalGroup *group, LogPosition place, LogTrace what) {
@@ -39,6 +45,58 @@ void journal_erase(JournalGroup *group, LogPosition place, LogTrace what) {
 bool journal_store_is_erasing(const JournalStore *store) {
     return log_has_pending_erasures(store->log);
 }
+
+/* --- backups --- */
+
+/* The log has a segment a moment before it tells of it as its head. */
+static ErasureMark mark_erasures(const Log *log) {
+    ErasureMark mark = {.erasure = log_erasures_asked(log)};
+    mark.segment = log_position_segment(log_head(log));
+    while (log_size_of(log, mark.segment + 1))
+        mark.segment++;
+    return mark;
+}
+
+bool journal_prepare_backup(JournalStore *store) {
+    const uint64_t now_ns = clock_mono_ns(), wait_ns = (uint64_t)LEAVING_S_MAX * NS_PER_S;
+
+    if (!store->cleaner)
+        return true;
+    Eraser *eraser = &store->cleaner->eraser;
+    const bool is_wanted =
+        log_has_pending_erasures(store->log) && log_hold_delays_erasures(store->log);
+    /* A reload may have called the last backup off while it waited. */
+    if (is_wanted && (!eraser->leaving_ns || now_ns - eraser->leaving_ns > 2 * wait_ns)) {
+        eraser->before_backup = mark_erasures(store->log);
+        eraser->leaving_ns = now_ns;
+        log_leave_segment(store->log, eraser->before_backup.segment);
+    }
+    if (!is_wanted || now_ns - eraser->leaving_ns > wait_ns ||
+        log_position_segment(log_head(store->log)) > eraser->before_backup.segment) {
+        eraser->leaving_ns = 0;
+        return true;
+    }
+    cleaner_append_filler(store->cleaner);
+    return false;
+}
+
+/* A round of cleaning that was under way may have copied a message behind the mark. */
+static ErasureMark with_late_copies(ErasureMark mark, const Log *log) {
+    if (log_last_late_copy(log) > mark.segment)
+        mark.segment = log_last_late_copy(log);
+    return mark;
+}
+
+static bool is_backed_up(ErasureMark mark, const Log *log) {
+    return mark.erasure && !log_hold_wants(log, mark.segment);
+}
+
+static bool awaits_backup(const Eraser *eraser, const Log *log) {
+    return log_hold_delays_erasures(log) &&
+           !is_backed_up(with_late_copies(eraser->before_backup, log), log);
+}
+
+/* --- the eraser --- */
 
 void eraser_add_corrupt(Eraser *eraser, uint64_t segment) {
     for (size_t i = 0; i < eraser->corrupt.len; i++)
@@ -57,7 +115,8 @@ bool eraser_has_work(const Eraser *eraser, const JournalStore *store) {
         journal_store_needs_repair(store))
         return false;
     return eraser->stage != ERASE_IDLE || eraser->corrupt.len ||
-           eraser->erasure != log_erasures_asked(store->log);
+           (eraser->erasure != log_erasures_asked(store->log) &&
+            !awaits_backup(eraser, store->log));
 }
 
 static EraseStep enter(Eraser *eraser, EraseStage stage) {
@@ -107,9 +166,11 @@ static EraseStep end_with_corrupt(Eraser *eraser, const JournalStore *store) {
 
 static EraseStep begin(Eraser *eraser, JournalStore *store) {
     bool is_new = eraser->erasure != log_erasures_asked(store->log);
-    if (!log_has_pending_erasures(store->log) ||
+    if (!log_has_pending_erasures(store->log) || awaits_backup(eraser, store->log) ||
         clock_mono_ns() < (is_new ? eraser->pause_end_ns : eraser->retry_ns))
         return eraser->corrupt.len ? begin_with_corrupt(eraser) : ERASE_NOTHING;
+    const ErasureMark mark = with_late_copies(eraser->before_backup, store->log);
+    eraser->backed_up = is_backed_up(mark, store->log) ? mark : (ErasureMark){0};
     eraser->cause = ERASE_FOR_MESSAGES;
     eraser->erasure = log_begin_erasing(store->log, &eraser->due);
     eraser->next = 0;
@@ -172,6 +233,21 @@ static EraseStep drop(Eraser *eraser, JournalStore *store) {
     return enter(eraser, ERASE_WIPING);
 }
 
+/* Erasures that held segments may concern stay pending, and count as new for the next pass. */
+static void complete(Eraser *eraser, const JournalStore *store, uint64_t written) {
+    if (log_hold_has_kept_from_wipe(store->log))
+        eraser->erasure =
+            is_backed_up(eraser->backed_up, store->log) ? eraser->backed_up.erasure : 0;
+    eraser->failures = 0;
+    if (eraser->erasure == 0)
+        return;
+    if (eraser->before_backup.erasure <= eraser->erasure)
+        eraser->before_backup.erasure = 0;
+    log_end_erasing(store->log, eraser->erasure);
+    LOG_INFO("erased messages are gone from the disk", "segments=%zu written=%llu", eraser->due.len,
+             (unsigned long long)written);
+}
+
 static EraseStep end(Eraser *eraser, JournalStore *store, uint64_t interval_ns) {
     if (!log_is_wiped(store->log, eraser->wipe))
         return ERASE_WAIT;
@@ -190,10 +266,7 @@ static EraseStep end(Eraser *eraser, JournalStore *store, uint64_t interval_ns) 
             "erasure is not complete: spare segments can be neither overwritten nor removed",
             "dir=%s spares=%llu", store->dir, (unsigned long long)log_unwiped_files(store->log));
     } else {
-        eraser->failures = 0;
-        log_end_erasing(store->log, eraser->erasure);
-        LOG_INFO("erased messages are gone from the disk", "segments=%zu written=%llu",
-                 eraser->due.len, (unsigned long long)written);
+        complete(eraser, store, written);
     }
     eraser->stage = ERASE_IDLE;
     return ERASE_NOTHING;

@@ -12,6 +12,10 @@ void journal_erase(JournalGroup *group, LogPosition place, LogTrace what);
 /* Some erasure is not done yet. Any thread. */
 bool journal_store_is_erasing(const JournalStore *store);
 
+/* On all[0], before a backup begins. False: ask again soon, for a few seconds at most. The log then
+ * leaves its head, so that the backup has all segments that the pending erasures will give up. */
+bool journal_prepare_backup(JournalStore *store);
+
 /* On a follower in a fill: erases the entries that the snapshot replaces before they were applied.
  */
 void journal_erase_unapplied(JournalGroup *group);

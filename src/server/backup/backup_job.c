@@ -5,12 +5,14 @@
 
 #include "base/bytes.h"
 #include "base/hash.h"
+#include "io/clock.h"
 #include "io/disk.h"
 #include "io/folder_claim.h"
 #include "io/process.h"
 #include "jetstream/catalog/store_summary.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
+#include "server/backup/backup_room.h"
 #include "server/backup/earlier_data.h"
 #include "server/backup/membership.h"
 #include "server/backup/repository_index.h"
@@ -40,8 +42,11 @@ typedef struct Run {
     uint64_t origin, history_key; /* 0: the store is not examined yet */
     Buf members;                  /* of an identity that was read from the store */
     bool is_restoring, has_lost_files;
-    ChunkSet stored;  /* of the series, once the backup is made */
-    BackupNames lost; /* that retention has not removed */
+    ChunkSet stored;       /* of the series, once the backup is made */
+    BackupNames lost;      /* that retention has not removed */
+    BackupRoom room;       /* once the history is known */
+    uint64_t newest_bytes; /* of the chunks of the backup that is made */
+    bool may_free_more;    /* the result of backup_job_make_room */
 } Run;
 
 /* A restored or copied store keeps its id, and has another history or another folder. */
@@ -310,19 +315,45 @@ static void report_unrepaired(Run *run) {
     buf_done(&verified.damages);
 }
 
-static Status back_up(Run *run) {
-    BackupResult *result = run->result;
-    Manifest manifest;
-    Status status = examine_store(run);
-    if (status == OK)
-        find_history(run);
-    if (status == OK)
-        status = repository_list_chunks(&run->repository, run->series, &run->stored);
+static RetentionRequest retention_of(Run *run) {
+    return (RetentionRequest){&run->repository,
+                              run->history_key,
+                              run->series,
+                              {run->job->keep_ns, run->job->every_ns},
+                              .lost = &run->lost};
+}
+
+static void open_room(Run *run) {
+    const RetentionRequest retention = retention_of(run);
+    backup_room_init(&run->room, &retention, run->scan.dir);
+}
+
+static uint64_t stored_bytes(const Manifest *manifest) {
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < manifest->files.len; i++)
+        for (size_t k = 0; k < manifest->files.at[i].chunks.len; k++)
+            bytes += chunk_stored_bytes(&manifest->files.at[i].chunks.at[k]);
+    return bytes;
+}
+
+/* A backup that does not fit beside the store would fill its volume again at each retry. */
+static Status upload(Run *run, Manifest *out_manifest) {
     const UploadRequest request = {&run->repository,    &run->stored,
                                    &run->scan,          run->series,
-                                   run->job->is_repair, !run->identity.may_downgrade};
-    if (status == OK)
-        status = upload_run(&request, &result->bytes_written, &manifest);
+                                   run->job->is_repair, !run->identity.may_downgrade,
+                                   &run->room};
+    map_done_with_values(&run->stored);
+    run->stored = (ChunkSet){0};
+    Status status = repository_list_chunks(&run->repository, run->series, &run->stored);
+    if (status == OK && run->job->is_retry && backup_room_is_the_stores(&run->room))
+        status = upload_try(&request);
+    return status == OK ? upload_run(&request, &run->result->bytes_written, out_manifest) : status;
+}
+
+static Status try_backup(Run *run) {
+    BackupResult *result = run->result;
+    Manifest manifest;
+    Status status = upload(run, &manifest);
     if (status != OK)
         return status;
     const bool is_damaged = run->has_lost_files || manifest.name.state == BACKUP_DAMAGED;
@@ -337,6 +368,7 @@ static Status back_up(Run *run) {
         result->bytes = manifest.name.bytes;
         result->last_block = manifest.last_block;
         result->last_segment = manifest_last_segment(&manifest);
+        run->newest_bytes = stored_bytes(&manifest);
     }
     if (result->code == STORE_DAMAGED)
         buf_append_lit(
@@ -351,6 +383,44 @@ static Status back_up(Run *run) {
     return status;
 }
 
+static Status back_up(Run *run) {
+    Status status = examine_store(run);
+    if (status != OK)
+        return status;
+    find_history(run);
+    open_room(run);
+    /* Each further try has removed a backup. */
+    while (status == OK && (status = try_backup(run)) == ERR_FULL)
+        status = backup_room_make(&run->room, run->result->bytes_written);
+    return status;
+}
+
+/* After a backup and its retention. */
+static Status keep_share(Run *run) {
+    Status status = OK;
+    if (target_is_s3(run->job->target.to))
+        return OK;
+    if (run->result->backups_removed) {
+        map_done_with_values(&run->stored);
+        run->stored = (ChunkSet){0};
+        status = repository_list_chunks(&run->repository, run->series, &run->stored);
+    }
+    const BackupSizes sizes = {chunk_set_bytes(&run->stored), run->newest_bytes,
+                               run->result->bytes_written};
+    return status == OK ? backup_room_keep_share(&run->room, sizes) : status;
+}
+
+static void report_room(const Run *run) {
+    const BackupNames *all = &run->repository.backups;
+    BackupResult *result = run->result;
+
+    result->removed_for_room = run->room.removed;
+    result->backups_removed += run->room.removed;
+    for (size_t i = 0; i < all->len && !result->oldest_ns; i++)
+        if (is_own(run, &all->at[i]))
+            result->oldest_ns = all->at[i].time_ns;
+}
+
 /* Another store may have made a backup during this one, and retention must see that it is alive. */
 static Status list_again_if_shared(Repository *repository) {
     SeriesList all = {0};
@@ -362,10 +432,9 @@ static Status list_again_if_shared(Repository *repository) {
     return status;
 }
 
-/* Retention also follows a failure, so that a lower `keep` makes room in a full target. */
+/* Retention also follows a failure, so that a lower `keep` makes room in a full bucket. */
 static void back_up_and_expire(Run *run) {
     BackupResult *result = run->result;
-    const RetentionRule rule = {run->job->keep_ns, run->job->every_ns};
     Status status = repository_list(&run->repository);
     if (status == OK)
         status = find_lost(run);
@@ -376,9 +445,8 @@ static void back_up_and_expire(Run *run) {
         buf_append(&result->error, slice_of_text(target_error(run->target)));
     if (!knows_target || run->repository.backups.len == 0 || status == ERR_EXISTS)
         return;
-    const RetentionRequest request = {
-        &run->repository, run->history_key, run->series, rule, status == OK ? &run->stored : NULL,
-        &run->lost};
+    RetentionRequest request = retention_of(run);
+    request.own_chunks = status == OK ? &run->stored : NULL;
     if (status != OK) /* the listing may be partial or outdated */
         status = repository_list(&run->repository);
     else
@@ -387,11 +455,32 @@ static void back_up_and_expire(Run *run) {
         status = retention_run(&request, &result->backups_removed);
     if (result->code == STORE_NOT_DONE || status == ERR_CLOSED)
         return;
-    if (status != OK)
+    if (status == OK)
+        status = keep_share(run);
+    if (status != OK && status != ERR_CLOSED)
         buf_printf(begin_problem(result), "old ones were not removed: %s",
                    target_error(run->target));
     if (run->job->is_repair)
         report_unrepaired(run);
+}
+
+static void make_room_for_store(Run *run) {
+    open_room(run);
+    run->may_free_more = backup_room_is_the_stores(&run->room);
+    if (backup_room_lacked_by_store(&run->room) == 0)
+        return;
+    Status status = repository_list(&run->repository);
+    if (status == OK)
+        status = find_lost(run);
+    if (status == OK) {
+        run->identity = *run->job->identity;
+        find_history(run);
+        open_room(run);
+        status = backup_room_give_to_store(&run->room);
+    }
+    if (status != OK)
+        buf_append(&run->result->error, slice_of_text(target_error(run->target)));
+    run->may_free_more = run->room.removed || !backup_room_lacked_by_store(&run->room);
 }
 
 static Status open_store(Run *run) {
@@ -409,7 +498,7 @@ static Status open_store(Run *run) {
     return status;
 }
 
-static void run_alone(Run *run) {
+static void run_alone(Run *run, void (*work)(Run *run)) {
     Buf *target = &run->result->target;
     int claim;
     Status status = folder_claim(run->scan.dir, hash_checksum(target->ptr, target->len), &claim);
@@ -419,21 +508,23 @@ static void run_alone(Run *run) {
                                             : LIT("cannot lock the store's folder"));
         return;
     }
-    back_up_and_expire(run);
+    work(run);
+    report_room(run);
     folder_release(claim);
 }
 
-void backup_job_run(const BackupJob *job, BackupResult *out_result) {
+/* Returns Run.may_free_more. */
+static bool run_job(const BackupJob *job, void (*work)(Run *run), BackupResult *out_result) {
     Run run = {job, out_result};
     Buf folder = {0};
     *out_result = (BackupResult){.code = STORE_NOT_DONE};
     if (target_open(&job->target, job->is_stopped, &out_result->error, &run.target) != OK)
-        return;
+        return false;
     repository_write_folder(&folder, job->server);
     repository_init(&run.repository, run.target, buf_slice(&folder));
     buf_printf(&out_result->target, "%s/%s", target_name(run.target), buf_text(&folder));
     if (open_store(&run) == OK)
-        run_alone(&run);
+        run_alone(&run, work);
     out_result->is_on_same_file_system =
         !target_is_s3(job->target.to) &&
         path_is_on_same_file_system(job->dir, target_name(run.target));
@@ -444,6 +535,22 @@ void backup_job_run(const BackupJob *job, BackupResult *out_result) {
     vec_done(&run.lost);
     buf_done(&run.members);
     buf_done(&folder);
+    return run.may_free_more;
+}
+
+void backup_job_run(const BackupJob *job, BackupResult *out_result) {
+    (void)run_job(job, back_up_and_expire, out_result);
+}
+
+bool backup_job_make_room(const BackupJob *job, BackupResult *out_result) {
+    return run_job(job, make_room_for_store, out_result);
+}
+
+void backup_write_reach(Buf *out, int64_t oldest_ns) {
+    buf_append_lit(out, "backups reach back only to ");
+    time_write(out, oldest_ns / NS_PER_S * NS_PER_S);
+    buf_append_lit(out, ", as older ones were removed for lack of room: give their folder more, or "
+                        "lower \"keep\"");
 }
 
 void backup_result_write_json(Buf *out, const BackupResult *result) {
@@ -453,6 +560,12 @@ void backup_result_write_json(Buf *out, const BackupResult *result) {
     json_add_text_unless_empty(out, "target", buf_slice(&result->target));
     json_add_u64(out, "bytes_written", result->bytes_written);
     json_add_u64(out, "backups_removed", result->backups_removed);
+    if (result->removed_for_room) {
+        Buf warning = {0};
+        backup_write_reach(&warning, result->oldest_ns);
+        json_add_text(out, "warning", buf_slice(&warning));
+        buf_done(&warning);
+    }
     if (result->code != STORE_NOT_DONE) {
         json_add_time(out, "time", result->time_ns);
         json_add_u64(out, "bytes", result->bytes);

@@ -30,6 +30,7 @@ typedef struct BackupJob {
     bool is_repair;                /* reads the chunks that it would reuse, then verifies all */
     const AtomicCount *is_stopped; /* may be NULL */
     BackupName last;               /* that this server made there; number 0: not known */
+    bool is_retry;                 /* the one before it has failed */
 } BackupJob;
 
 typedef struct BackupResult {
@@ -38,6 +39,8 @@ typedef struct BackupResult {
     Buf target;      /* "<to>/<server>" */
     int64_t time_ns; /* the backup has all that the store had by then */
     uint64_t bytes, bytes_written, last_block, last_segment, backups_removed;
+    uint64_t removed_for_room; /* of backups_removed, before they expired */
+    int64_t oldest_ns;         /* of the backups that are left; 0: not known */
     bool is_on_same_file_system;
     BackupName name;
     bool is_unchecked; /* as BACKUP_UNCHECKED */
@@ -45,6 +48,12 @@ typedef struct BackupResult {
 
 /* Always sets *out_result. */
 void backup_job_run(const BackupJob *job, BackupResult *out_result);
+/* Makes no backup, but removes old ones from the store's volume if the store lacks room. Needs
+ * job->identity. False: more calls are in vain until the next backup. Of *out_result it sets the
+ * error, and what concerns removals. */
+bool backup_job_make_room(const BackupJob *job, BackupResult *out_result);
+/* One sentence for operators, without a path: old backups had to go. */
+void backup_write_reach(Buf *out, int64_t oldest_ns);
 /* The object that "holdwater backup --json" prints: done, error, time, target, bytes_written... */
 void backup_result_write_json(Buf *out, const BackupResult *result);
 void backup_result_done(BackupResult *result);

@@ -7,11 +7,13 @@
 #include "proto/json.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
+#include "server/backup/backup_job.h"
 #include "store/format/path.h"
 
 enum {
     FILE_BYTES_MAX = 64 * 1024,
-    GRACE_S = 10, /* a backup is overdue so long after two intervals */
+    GRACE_S = 10,            /* a backup is overdue so long after two intervals */
+    SHORTENED_S = 24 * 3600, /* a removal for lack of room is shown so long after an interval */
 };
 
 void backup_status_copy(BackupStatus *to, const BackupStatus *from) {
@@ -36,6 +38,7 @@ typedef struct Stored {
     int64_t since_ns, last_success_ns, last_attempt_ns;
     Slice last_name;
     uint64_t last_segment;
+    int64_t shortened_ns, oldest_ns;
 } Stored;
 
 static const JsonField stored_rows[] = {
@@ -47,6 +50,8 @@ static const JsonField stored_rows[] = {
     JSON_ROW(Stored, last_error, "last_error", JSON_STRING),
     JSON_ROW(Stored, last_name, "last_name", JSON_STRING),
     JSON_ROW(Stored, last_segment, "last_segment", JSON_UINT),
+    JSON_ROW(Stored, shortened_ns, "shortened", JSON_INT, .flags = JSON_OMIT_EMPTY),
+    JSON_ROW(Stored, oldest_ns, "oldest", JSON_INT, .flags = JSON_OMIT_EMPTY),
 };
 static const JsonSchema stored_schema = JSON_SCHEMA("LastBackup", stored_rows);
 static const char file_name[] = "LAST_BACKUP";
@@ -63,11 +68,14 @@ void backup_status_load(BackupStatus *status, const char *store_dir) {
     if (json_read(slice_from(text, len), &stored_schema, JSON_LOOSE, arena, &stored, NULL) == OK &&
         slice_equal(stored.target, buf_slice(&status->target)) &&
         slice_equal(stored.endpoint, buf_slice(&status->endpoint)) && stored.since_ns > 0 &&
-        stored.last_success_ns >= 0 && stored.last_attempt_ns >= 0) {
+        stored.last_success_ns >= 0 && stored.last_attempt_ns >= 0 && stored.shortened_ns >= 0 &&
+        stored.oldest_ns >= 0) {
         status->since_ns = stored.since_ns;
         status->last_success_ns = stored.last_success_ns;
         status->last_attempt_ns = stored.last_attempt_ns;
         status->last_segment = stored.last_segment;
+        status->shortened_ns = stored.shortened_ns;
+        status->oldest_ns = stored.oldest_ns;
         buf_clear(&status->last_error);
         buf_append(&status->last_error, stored.last_error);
         (void)backup_name_parse(stored.last_name, &status->last_name);
@@ -87,6 +95,8 @@ Status backup_status_save(const BackupStatus *status, const char *store_dir) {
         backup_name_write(&name, &status->last_name);
     stored.last_name = buf_slice(&name);
     stored.last_segment = status->last_segment;
+    stored.shortened_ns = status->shortened_ns;
+    stored.oldest_ns = status->oldest_ns;
     json_write(&text, &stored_schema, &stored);
     const Status result = disk_write_file(path, buf_slice(&text), 0600);
     buf_done(&text);
@@ -102,6 +112,11 @@ static bool is_overdue(const BackupStatus *status) {
            clock_wall_ns() - from_ns > 2 * status->every_ns + (int64_t)GRACE_S * NS_PER_S;
 }
 
+static bool is_shortened(const BackupStatus *status) {
+    return status->shortened_ns && clock_wall_ns() - status->shortened_ns - status->every_ns <
+                                       (int64_t)SHORTENED_S * NS_PER_S;
+}
+
 void backup_status_write_json(Buf *out, const BackupStatus *status) {
     json_add_text_unless_empty(out, "target", buf_slice(&status->target));
     json_add_bool(out, "scheduled", status->every_ns != 0);
@@ -113,6 +128,8 @@ void backup_status_write_json(Buf *out, const BackupStatus *status) {
         json_add_time(out, "last_attempt", status->last_attempt_ns);
     json_add_text_unless_empty(out, "last_error", buf_slice(&status->last_error));
     json_add_bool(out, "overdue", is_overdue(status));
+    if (is_shortened(status))
+        json_add_time(out, "shortened_to", status->oldest_ns);
 }
 
 void backup_status_write_metrics(Buf *out, const BackupStatus *status, Slice labels) {
@@ -137,6 +154,10 @@ void backup_status_write_warning(Buf *out, const BackupStatus *status) {
         buf_printf(out, "%sbackup is overdue: none was completed since ", out->len ? "; " : "");
         time_write(out, (status->last_success_ns ? status->last_success_ns : status->since_ns) /
                             NS_PER_S * NS_PER_S);
+    }
+    if (is_shortened(status)) {
+        buf_append(out, out->len ? LIT("; ") : LIT(""));
+        backup_write_reach(out, status->oldest_ns);
     }
     if (status->last_error.len) /* the cause names the target, and this page needs no login */
         buf_printf(out, "%sthe last backup %s: the log and /jsz say why", out->len ? "; " : "",

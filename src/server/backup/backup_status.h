@@ -16,6 +16,8 @@ typedef struct BackupStatus {
     Buf last_error;          /* of that one; empty: none */
     BackupName last_name;    /* of the last complete one in a repository; number 0: none */
     uint64_t last_segment;   /* where that one's log ends; 0: not known */
+    int64_t shortened_ns; /* when backups last went for lack of room; 0: they span `keep` again */
+    int64_t oldest_ns;    /* of the backups, if shortened_ns is set */
 } BackupStatus;
 
 void backup_status_copy(BackupStatus *to, const BackupStatus *from);
@@ -28,5 +30,5 @@ MUST_CHECK Status backup_status_save(const BackupStatus *status, const char *sto
 /* Members of a JSON object. */
 void backup_status_write_json(Buf *out, const BackupStatus *status);
 void backup_status_write_metrics(Buf *out, const BackupStatus *status, Slice labels);
-/* Appends to the warnings of /healthz, if backups fail or are overdue. */
+/* Appends to the warnings of /healthz, if backups fail, are overdue, or go for lack of room. */
 void backup_status_write_warning(Buf *out, const BackupStatus *status);

@@ -72,11 +72,25 @@ static void fail(BackupThread *thread, Slice why) {
 
 /* ---- to the target of the backup block ---- */
 
+static void note_reach(BackupThread *thread, const BackupResult *result) {
+    BackupStatus *status = &thread->outcome.status;
+    const int64_t now_ns = clock_wall_ns();
+
+    thread->outcome.removed_for_room = result->removed_for_room;
+    if (result->removed_for_room)
+        status->shortened_ns = now_ns;
+    if (result->oldest_ns)
+        status->oldest_ns = result->oldest_ns;
+    if (!status->shortened_ns || now_ns - status->oldest_ns >= thread->job.keep_ns)
+        status->shortened_ns = status->oldest_ns = 0;
+}
+
 static void back_up_to_block(BackupThread *thread) {
     BackupOutcome *outcome = &thread->outcome;
     BackupResult result;
 
     backup_job_run(&thread->job, &result);
+    note_reach(thread, &result);
     if (result.code == STORE_NOT_DONE) {
         fail(thread, buf_slice(&result.error));
     } else {
@@ -149,6 +163,20 @@ static void run(void *cookie) {
     atomic_count_publish(&thread->is_over, true);
 }
 
+static void make_room(void *cookie) {
+    BackupThread *thread = cookie;
+    BackupOutcome *outcome = &thread->outcome;
+    BackupResult result;
+
+    outcome->may_free_more = backup_job_make_room(&thread->job, &result);
+    buf_append(&outcome->report, buf_slice(&result.error));
+    note_reach(thread, &result);
+    if (result.removed_for_room && !atomic_count_get(&thread->is_stopped))
+        outcome->saved = backup_status_save(&outcome->status, thread->job.dir);
+    backup_result_done(&result);
+    atomic_count_publish(&thread->is_over, true);
+}
+
 static void search(void *cookie) {
     BackupThread *thread = cookie;
     BackupStatus *status = &thread->outcome.status;
@@ -199,10 +227,20 @@ BackupThread *backup_thread_start(const Options *options, const char *store_dir,
     thread->share = disk_share_ref(share);
     thread->job.cipher = thread->cipher = cipher_copy(cipher);
     thread->job.last = status->last_name;
+    thread->job.is_retry = status->last_attempt_ns > status->last_success_ns;
     backup_status_copy(&thread->outcome.status, status);
     thread->outcome.status.last_attempt_ns = clock_wall_ns();
     buf_clear(&thread->outcome.status.last_error);
     return launch(thread, run);
+}
+
+BackupThread *backup_thread_make_room(const Options *options, const char *store_dir,
+                                      BackupIdentity identity, const BackupStatus *status) {
+    BackupThread *thread = backup_thread_new(options, store_dir, identity);
+
+    thread->job.last = status->last_name;
+    backup_status_copy(&thread->outcome.status, status);
+    return launch(thread, make_room);
 }
 
 BackupThread *backup_thread_search(const Options *options, const char *store_dir,

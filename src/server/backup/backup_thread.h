@@ -16,6 +16,8 @@ typedef struct BackupOutcome {
     Status saved;        /* of backup_status_save */
     Buf previous_target; /* where backup_dir's backup of an earlier store is now; empty: none */
     bool is_on_same_file_system;
+    uint64_t removed_for_room; /* backups */
+    bool may_free_more;        /* of backup_thread_make_room, whose error is the report */
 } BackupOutcome;
 
 /* Appends "<to>/<server>" of the backup block, or else of backup_dir; nothing without both. */
@@ -25,6 +27,9 @@ void backup_thread_write_target(Buf *out, const Options *options);
 BackupThread *backup_thread_start(const Options *options, const char *store_dir, DiskShare *share,
                                   const Cipher *cipher, BackupIdentity identity,
                                   const BackupStatus *status);
+/* Runs backup_job_make_room instead of a backup. */
+BackupThread *backup_thread_make_room(const Options *options, const char *store_dir,
+                                      BackupIdentity identity, const BackupStatus *status);
 /* Runs earlier_data_search instead of a backup. Its text is the outcome's status.last_error. */
 BackupThread *backup_thread_search(const Options *options, const char *store_dir,
                                    BackupIdentity identity);

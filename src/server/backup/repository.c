@@ -347,6 +347,10 @@ uint64_t chunk_set_bytes(const ChunkSet *set) {
     return sum;
 }
 
+uint64_t chunk_set_bytes_of(const ChunkSet *set, Slice name) {
+    return ((const SizedName *)map_get(set, name))->bytes;
+}
+
 typedef struct ChunkListing {
     Repository *repository;
     ChunkSet *set;

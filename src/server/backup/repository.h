@@ -85,6 +85,8 @@ typedef Map ChunkSet;
 void chunk_set_add(ChunkSet *set, Slice name, uint64_t bytes);
 bool chunk_set_has(const ChunkSet *set, const char *path, const Chunk *chunk);
 uint64_t chunk_set_bytes(const ChunkSet *set);
+/* The set must have that name. */
+uint64_t chunk_set_bytes_of(const ChunkSet *set, Slice name);
 /* An archived chunk has the size 0, so that it counts as absent and can still be removed. */
 MUST_CHECK Status repository_list_chunks(Repository *repository, Series series, ChunkSet *set);
 /* Adds those that have chunks. */

@@ -10,6 +10,7 @@ typedef struct Retention {
     BackupNames owned, kept, indexed;
     SeriesList series;  /* of the history */
     VEC(char *) unused; /* paths of chunks and marks */
+    uint64_t unused_bytes;
 } Retention;
 
 /* The index from which on the backups of that state are kept. */
@@ -59,6 +60,7 @@ static void note_unused(Retention *retention, const ChunkSet *chunks, uint64_t f
             continue;
         add_unused(retention,
                    repository_chunk_path(retention->repository, manifest->name.series, name));
+        retention->unused_bytes += chunk_set_bytes_of(chunks, name);
     }
 }
 
@@ -184,7 +186,23 @@ static void find_owned(Retention *retention) {
     vec_done(&concurrent);
 }
 
-/* Removes what is owned and not kept, and frees the lists. */
+static void forget_unused(Retention *retention) {
+    for (size_t i = 0; i < retention->unused.len; i++)
+        mem_free(retention->unused.at[i]);
+    vec_clear(&retention->unused);
+    retention->unused_bytes = 0;
+}
+
+static void retention_done(Retention *retention) {
+    forget_unused(retention);
+    vec_done(&retention->unused);
+    vec_done(&retention->series);
+    vec_done(&retention->owned);
+    vec_done(&retention->kept);
+    vec_done(&retention->indexed);
+}
+
+/* Removes what is owned and not kept. */
 static Status finish(Retention *retention, uint64_t *out_removed) {
     /* A full target takes an index only after the removals. */
     const bool is_indexed = write_indexes(retention) == OK;
@@ -193,13 +211,6 @@ static Status finish(Retention *retention, uint64_t *out_removed) {
         status = remove_expired(retention, out_removed);
     if (status == OK && !is_indexed)
         status = write_indexes(retention);
-    for (size_t i = 0; i < retention->unused.len; i++)
-        mem_free(retention->unused.at[i]);
-    vec_done(&retention->unused);
-    vec_done(&retention->series);
-    vec_done(&retention->owned);
-    vec_done(&retention->kept);
-    vec_done(&retention->indexed);
     return status;
 }
 
@@ -226,11 +237,138 @@ Status retention_run(const RetentionRequest *request, uint64_t *out_removed) {
     find_owned(&retention);
     retention_choose(&retention.owned, request->rule, &retention.kept);
     choose_indexed(&retention, request);
-    return finish(&retention, out_removed);
+    const Status status = finish(&retention, out_removed);
+    retention_done(&retention);
+    return status;
+}
+
+/* ---- making room ---- */
+
+/* As far as a listing tells. */
+static Status has_all_chunks(Repository *repository, const BackupName *backup, bool *out_has) {
+    ChunkSet chunks = {0};
+    Manifest manifest = {0};
+    Status status = repository_read_manifest(repository, backup, &manifest);
+    if (status == OK)
+        status = repository_list_chunks(repository, backup->series, &chunks);
+    *out_has = status == OK;
+    for (size_t i = 0; i < manifest.files.len; i++) {
+        const ManifestFile *file = &manifest.files.at[i];
+        for (size_t k = 0; k < file->chunks.len && *out_has; k++)
+            *out_has = chunk_set_has(&chunks, file->path, &file->chunks.at[k]);
+    }
+    manifest_done(&manifest);
+    map_done_with_values(&chunks);
+    return repository_is_damage(status) ? OK : status;
+}
+
+/* Adds those that may go, the oldest first. A backup without all its chunks displaces none. */
+static Status find_removable(const Retention *retention, BackupNames *out) {
+    const BackupName *newest = repository_newest(retention->repository, retention->own);
+    int best = -1; /* of the states of the later ones */
+    Status status = OK;
+    for (size_t i = retention->owned.len; status == OK && i-- > 0;) {
+        const BackupName *backup = &retention->owned.at[i];
+        bool is_whole = false;
+        if ((int)backup->state > best)
+            status = has_all_chunks(retention->repository, backup, &is_whole);
+        else if (!newest || backup->number != newest->number)
+            vec_push(out, *backup);
+        if (is_whole)
+            best = (int)backup->state;
+    }
+    backup_names_sort(out);
+    return status;
+}
+
+static void keep_all_but(Retention *retention, const BackupNames *removable, size_t count) {
+    const BackupNames gone = {.at = removable->at, .len = count};
+    vec_clear(&retention->kept);
+    for (size_t i = 0; i < retention->owned.len; i++)
+        if (!backup_names_have(&gone, &retention->owned.at[i]))
+            vec_push(&retention->kept, retention->owned.at[i]);
+    forget_unused(retention);
+}
+
+/* A corrupt manifest after the removed ones does not tell which chunks are unused: that count
+ * gains nothing. */
+static Status measure_gain(Retention *retention, const BackupNames *removable, size_t count,
+                           uint64_t *out_bytes) {
+    keep_all_but(retention, removable, count);
+    const Status status = find_unused(retention);
+    *out_bytes = status == OK ? retention->unused_bytes : 0;
+    return repository_is_damage(status) ? OK : status;
+}
+
+/* Each try reads manifests. Mostly one or two backups are enough, so it doubles the count, and
+ * then halves the range. */
+static Status count_for(Retention *retention, const BackupNames *removable, uint64_t bytes,
+                        size_t *out_count) {
+    size_t too_few = 0, enough = removable->len;
+    Status status = OK;
+    while (status == OK && too_few + 1 < enough) {
+        const size_t middle = too_few + (enough - too_few) / 2;
+        const size_t count = 2 * too_few + 1 < middle ? 2 * too_few + 1 : middle;
+        uint64_t gain;
+        status = measure_gain(retention, removable, count, &gain);
+        *(gain >= bytes ? &enough : &too_few) = count;
+    }
+    *out_count = enough;
+    return status;
+}
+
+Status retention_make_room(const RetentionRequest *request, RetentionGoal goal,
+                           RetentionGain *out_gain) {
+    ChunkSet chunks = {0};
+    BackupNames removable = {0};
+    Retention retention = {request->repository, request->history, request->own, &chunks};
+    uint64_t gain_max = UINT64_MAX;
+    size_t count = 0;
+
+    *out_gain = (RetentionGain){0};
+    find_owned(&retention);
+    Status status = repository_list_chunks(request->repository, request->own, &chunks);
+    if (status == OK)
+        status = find_removable(&retention, &removable);
+    if (status == OK && goal.bytes_min)
+        status = measure_gain(&retention, &removable, removable.len, &gain_max);
+    if (status == OK && gain_max >= goal.bytes_min)
+        status = count_for(&retention, &removable, goal.bytes, &count);
+    if (status == OK && count) {
+        keep_all_but(&retention, &removable, count);
+        choose_indexed(&retention, request);
+        status = finish(&retention, &out_gain->backups);
+        out_gain->bytes = retention.unused_bytes;
+    }
+    retention_done(&retention);
+    vec_done(&removable);
+    map_done_with_values(&chunks);
+    return status;
+}
+
+Status retention_remove_unfinished(const RetentionRequest *request) {
+    Repository *repository = request->repository;
+    Retention retention = {repository};
+    ChunkSet chunks = {0};
+    Status status = repository_list(repository);
+    const BackupName *newest = repository_newest(repository, request->own);
+
+    if (status == OK && !series_list_has(&repository->unknown, request->own))
+        status = repository_list_chunks(repository, request->own, &chunks);
+    if (status == OK) {
+        note_unused(&retention, &chunks, newest ? newest->number : 0,
+                    &(Manifest){.name = {request->own, UINT64_MAX}});
+        status = remove_expired(&retention, &(uint64_t){0});
+    }
+    retention_done(&retention);
+    map_done_with_values(&chunks);
+    return status;
 }
 
 Status retention_remove_history(Repository *repository, uint64_t history, uint64_t *out_removed) {
     Retention retention = {repository, history};
     find_owned(&retention);
-    return finish(&retention, out_removed);
+    const Status status = finish(&retention, out_removed);
+    retention_done(&retention);
+    return status;
 }

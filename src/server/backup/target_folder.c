@@ -9,6 +9,8 @@
 static Status explain(Target *target, Status status, const char *verb, const char *path) {
     if (status == OK)
         return OK;
+    if (status == ERR_FULL || status == ERR_IO) /* disk.h has the first also for descriptors */
+        status = errno == ENOSPC || errno == EDQUOT ? ERR_FULL : ERR_IO;
     return target_fail(target, status, "cannot %s %s: %s%s", verb, path, strerror(errno),
                        errno == EROFS ? ". Under systemd, add the folder to ReadWritePaths=" : "");
 }

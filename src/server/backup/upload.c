@@ -29,6 +29,7 @@ typedef struct Upload {
     uint64_t parent;         /* as in Manifest */
     bool has_missed;         /* a segment of this pass */
     bool is_end_unreadable;  /* of the log */
+    bool is_trial;           /* upload_try */
     uint64_t bytes_written;
     Buf buffer, packed;
     Transfers transfers;
@@ -64,22 +65,6 @@ static Status is_stored(Upload *upload, const char *path, const Chunk *chunk, bo
     return repository_is_damage(status) ? OK : status;
 }
 
-/* A folder on the store's own file system must leave it a tenth of the space, or 2 GiB. */
-static Status check_room(const Upload *upload, uint64_t bytes) {
-    const uint64_t reserve_max = UINT64_C(2) << 30;
-    const char *name = target_name(upload->target), *dir = upload->scan->dir;
-    uint64_t free_bytes, total;
-
-    if (target_is_s3(slice_of_text(name)) || !path_is_on_same_file_system(dir, name) ||
-        disk_free_bytes(dir, &free_bytes, &total) != OK || total == 0 ||
-        free_bytes >= bytes + (total / 10 < reserve_max ? total / 10 : reserve_max))
-        return OK;
-    return target_fail(upload->target, ERR_FULL,
-                       "%s is on the store's file system, and only %llu MiB is left for the store. "
-                       "Back up to another disk, or lower \"keep\"",
-                       name, (unsigned long long)(free_bytes >> 20));
-}
-
 /* Returns the bytes of the chunk's file. A corrupt bit costs all of a packed chunk and one record
  * of a plain one, so packing must save an eighth. Encryption leaves the padding of blocks as zeros.
  */
@@ -105,7 +90,9 @@ static Status await_puts(Upload *upload, size_t left) {
 }
 
 static Status put_chunk(Upload *upload, const char *path, const Chunk *chunk, Slice bytes) {
-    const Status status = check_room(upload, bytes.len);
+    if (upload->is_trial)
+        return backup_room_check(upload->request.room, upload->bytes_written += bytes.len);
+    const Status status = backup_room_check(upload->request.room, bytes.len);
     if (status != OK)
         return status;
     transfers_put(&upload->transfers, upload->request.series, path, chunk, bytes);
@@ -467,6 +454,17 @@ Status upload_run(const UploadRequest *request, uint64_t *out_bytes_written,
         manifest_done(&upload.known);
     *out_bytes_written += upload.bytes_written;
     transfers_done(&upload.transfers);
+    buf_done(&upload.packed);
+    buf_done(&upload.buffer);
+    return status;
+}
+
+Status upload_try(const UploadRequest *request) {
+    Upload upload = {*request, request->repository->target, request->scan, .is_trial = true};
+    Status status = read_previous(&upload);
+    if (status == OK)
+        status = run_pass(&upload);
+    manifest_done(&upload.known);
     buf_done(&upload.packed);
     buf_done(&upload.buffer);
     return status;

@@ -5,7 +5,7 @@
  * that was sent. Takes memory for one segment and a few chunks. */
 #pragma once
 
-#include "server/backup/repository.h"
+#include "server/backup/backup_room.h"
 #include "store/tool/store_scan.h"
 
 typedef struct UploadRequest {
@@ -15,9 +15,13 @@ typedef struct UploadRequest {
     Series series;
     bool is_repair;
     bool may_pack; /* else only if the previous backup has packed chunks */
+    const BackupRoom *room;
 } UploadRequest;
 
 /* Of the manifest's name it sets series, time, bytes, and the state to BACKUP_OK or BACKUP_DAMAGED.
- * Adds to *out_bytes_written, also after a failure; then target_error has the reason. */
+ * Adds to *out_bytes_written, also after a failure; then target_error has the reason. ERR_FULL: the
+ * target has no room. */
 MUST_CHECK Status upload_run(const UploadRequest *request, uint64_t *out_bytes_written,
                              Manifest *out_manifest);
+/* Reads what upload_run would send, and writes nothing. ERR_FULL: it would not fit. */
+MUST_CHECK Status upload_try(const UploadRequest *request);

@@ -169,6 +169,11 @@ static void write_result(Buf *out, const BackupResult *result) {
     if (result->is_unchecked)
         buf_append_lit(out, "warning: it is unchecked whether the store has all its files: the key "
                             "is missing, or the store has just changed\n");
+    if (result->removed_for_room) {
+        buf_append_lit(out, "warning: ");
+        backup_write_reach(out, result->oldest_ns);
+        buf_append_char(out, '\n');
+    }
     if (result->is_on_same_file_system)
         buf_append_lit(out, "warning: " BACKUP_ON_SAME_FILE_SYSTEM "\n");
     report_lines(out, false, NULL, "error", &result->error);

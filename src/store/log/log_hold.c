@@ -28,11 +28,30 @@ uint64_t log_held_bytes(const Log *log) {
     return atomic_count_get(&log->hold.bytes);
 }
 
-/* --- on the log thread --- */
-
 bool log_hold_wants(const Log *log, uint64_t segment) {
     return atomic_count_get(&log->hold.bytes_max) && !log_hold_is_broken(log) &&
            segment >= atomic_count_get(&log->hold.from);
+}
+
+void log_hold_delay_erasures(Log *log, bool is_delaying) {
+    atomic_count_set(&log->hold.delays_erasures, is_delaying);
+}
+
+bool log_hold_delays_erasures(const Log *log) {
+    return atomic_count_get(&log->hold.delays_erasures) && log_hold_wants(log, UINT64_MAX);
+}
+
+bool log_hold_has_kept_from_wipe(const Log *log) {
+    return atomic_count_get(&log->hold.has_kept_from_wipe);
+}
+
+/* --- on the log thread --- */
+
+static size_t count_due(const Log *log) {
+    size_t count = 0;
+    for (size_t i = 0; i < log->hold.segments.len; i++)
+        count += log->hold.segments.at[i].remains == REMAINS_DUE;
+    return count;
 }
 
 void log_hold_add(Log *log, DeadSegment dead) {
@@ -52,8 +71,8 @@ static bool is_space_short(const Log *log, uint64_t held_bytes) {
 static const char *reason_to_break(const Log *log) {
     const LogHold *hold = &log->hold;
 
-    if (log_hold_count_due(log))
-        return "a message is erased";
+    if (!log_hold_delays_erasures(log) && log_has_pending_erasures(log) && count_due(log))
+        return "a message is erased, and the next backup is late";
     if (atomic_count_get(&hold->last_corrupt) >= atomic_count_get(&hold->from))
         return "a segment is corrupt";
     if (log_held_bytes(log) > atomic_count_get(&hold->bytes_max))
@@ -101,11 +120,14 @@ void log_hold_release_dirty(Log *log) {
         if (log->hold.segments.at[i].remains == REMAINS_DIRTY)
             log->hold.segments.at[i].remains = REMAINS_DUE;
     log_hold_review(log);
+    atomic_count_set(&log->hold.has_kept_from_wipe, count_due(log) > 0);
 }
 
 size_t log_hold_count_due(const Log *log) {
     size_t count = 0;
-    for (size_t i = 0; i < log->hold.segments.len; i++)
-        count += log->hold.segments.at[i].remains == REMAINS_DUE;
+    for (size_t i = 0; i < log->hold.segments.len; i++) {
+        const DeadSegment *dead = &log->hold.segments.at[i];
+        count += dead->remains == REMAINS_DUE && !log_hold_wants(log, dead->number);
+    }
     return count;
 }

@@ -18,6 +18,7 @@
 #include "store/format/super.h"
 #include "store/log/log.h"
 #include "store/log/log_cipher.h"
+#include "store/log/log_hold.h"
 #include "store/log/log_stats.h"
 #include "store/log/log_traces.h"
 #include "store/log/log_zeros.h"
@@ -64,6 +65,7 @@ typedef struct DeadSegment {
 typedef struct LogHold {
     VEC(DeadSegment) segments;
     AtomicCount from, bytes_max, bytes, last_recycled, last_corrupt; /* any thread */
+    AtomicCount delays_erasures, has_kept_from_wipe;
 } LogHold;
 
 typedef struct LogWipe {
@@ -221,11 +223,10 @@ bool log_may_reuse_spare(const Log *log, Segment spare);
 bool log_give_up_spare(Log *log);
 
 /* log_hold.c */
-bool log_hold_wants(const Log *log, uint64_t segment);
 void log_hold_add(Log *log, DeadSegment dead);
 /* Releases what is no longer wanted, or exceeds a limit. */
 void log_hold_review(Log *log);
-/* For a wipe; and how many files it could not get. */
+/* For a wipe; and how many files it could not get, besides those that wait for a backup. */
 void log_hold_release_dirty(Log *log);
 size_t log_hold_count_due(const Log *log);
 

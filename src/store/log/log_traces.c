@@ -29,6 +29,7 @@ struct LogTraces {
     Map64 segments; /* number -> SegmentTraces */
     Map64 erasers;  /* group -> position of its last erasure, plus 1 */
     AtomicCount asked, done;
+    AtomicCount last_late_copy;
 };
 
 LogTraces *log_traces_new(void) {
@@ -88,9 +89,15 @@ void log_note_late_copy(Log *log, LogPosition from, LogPosition to) {
     LogTraces *traces = log->traces;
     lock_take(&traces->lock);
     const SegmentTraces *source = map64_get(&traces->segments, log_position_segment(from));
-    if (source && !is_empty(source->erased))
+    if (source && !is_empty(source->erased)) {
         widen(&find_or_add(traces, log_position_segment(to))->erased, source->erased);
+        (void)atomic_count_raise(&traces->last_late_copy, log_position_segment(to));
+    }
     lock_give(&traces->lock);
+}
+
+uint64_t log_last_late_copy(const Log *log) {
+    return atomic_count_get(&log->traces->last_late_copy);
 }
 
 void log_erase(Log *log, LogPosition place, LogTrace what) {

@@ -28,6 +28,8 @@ static inline LogTrace log_trace_of(int64_t time_ns) {
 void log_note_copy(Log *log, LogPosition place, LogTrace what);
 /* A record was copied while its message was removed. If that was an erasure, it covers the copy. */
 void log_note_late_copy(Log *log, LogPosition from, LogPosition to);
+/* The last segment that has such a copy of an erased message; 0: none in this run. */
+uint64_t log_last_late_copy(const Log *log);
 /* Asks for the erasure of what lies at place, and of its copies. */
 void log_erase(Log *log, LogPosition place, LogTrace what);
 
