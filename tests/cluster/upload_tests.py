@@ -24,3 +24,22 @@ def every_leader_refuses_an_upload_whose_first_pieces_were_swept(context):
         for name in ("n1", "n2", "n3"):
             lead_from(wire, "OBJ_b", name)
             assert until(error_code, "an answer") == 19130
+
+
+@test(only_ours=True)
+def an_upload_that_ignores_the_acks_of_its_pieces_replaces_no_whole_object(context):
+    def describe(wire, nuid, chunks, size):
+        about = json.dumps({"name": "f", "bucket": "b", "nuid": nuid, "chunks": chunks, "size": size})
+        return json.loads(wire.request("$O.b.M.Zg==", about, {"Nats-Rollup": "sub"}).data)
+
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        for waits in True, False:
+            config = {"name": "OBJ_b", "subjects": ["$O.b.>"], "num_replicas": 3, "allow_rollup_hdrs": True}
+            ask(wire, "STREAM.CREATE.OBJ_b", config | {"discard": "new", "max_bytes": 4000})
+            store(wire, "$O.b.C.whole", "whole")
+            assert describe(wire, "whole", 1, 5)["seq"] == 2
+            for _ in range(6):
+                (wire.request if waits else wire.pub)("$O.b.C.short", "x" * 1000)
+            assert describe(wire, "short", 6, 6000)["error"]["err_code"] == 19130
+            assert ask(wire, "STREAM.MSG.GET.OBJ_b", {"last_by_subj": "$O.b.M.Zg=="})["message"]["seq"] == 2
+            ask(wire, "STREAM.DELETE.OBJ_b")

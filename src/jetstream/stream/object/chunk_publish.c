@@ -1,6 +1,5 @@
 #include "jetstream/stream/object/chunk_publish.h"
 
-#include "base/hash.h"
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/stream_write.h"
 
@@ -17,6 +16,5 @@ ApiError chunk_publish(Stream *stream, Slice subject, Slice payload) {
 }
 
 uint64_t chunk_publish_in_flight(const Stream *stream, Slice subject) {
-    const Pieces *pieces = map64_get(&stream->parts->uploads.flying, hash_slice(subject));
-    return pieces ? pieces->count : 0;
+    return upload_flying_pieces(stream, subject).count;
 }

@@ -123,7 +123,40 @@ Pieces upload_stored_pieces(Stream *stream, Slice subject) {
     return pieces;
 }
 
+/* The pieces of one subject that are in flight. */
+typedef struct Flight {
+    Pieces pieces;
+    uint64_t beyond_limits; /* those that were proposed when the bucket had no room left for them */
+} Flight;
+
+Pieces upload_flying_pieces(const Stream *stream, Slice subject) {
+    const Flight *flight = map64_get(&stream->parts->uploads.flying, hash_slice(subject));
+    return flight ? flight->pieces : (Pieces){0};
+}
+
+static void count_flying(Stream *stream, const Record *message, int sign) {
+    Uploads *uploads = &stream->parts->uploads;
+    const uint32_t size = (uint32_t)(message->headers.len + message->payload.len) |
+                          (message->headers.len ? MSG_HAS_HEADERS : 0);
+    uploads->flying_messages += (uint64_t)sign;
+    uploads->flying_bytes +=
+        (uint64_t)sign * stream_accounted_bytes(stream, message->subject.len, size);
+}
+
+/* The limits decide when an entry is applied, which is too late for a description that a client has
+ * sent without waiting for the acks of its pieces. */
+static bool is_flying_beyond_limits(const Stream *stream) {
+    const StreamConfig *config = stream->config;
+    const Uploads *uploads = &stream->parts->uploads;
+    return (config->max_bytes > 0 &&
+            stream->state.bytes + uploads->flying_bytes > (uint64_t)config->max_bytes) ||
+           (config->max_msgs > 0 &&
+            stream->state.messages + uploads->flying_messages > (uint64_t)config->max_msgs);
+}
+
 static void note_message(Stream *stream, const Record *message, int sign) {
+    if (message->type == RECORD_PUBLISH)
+        count_flying(stream, message, sign);
     if (sign > 0 && object_subject_is(message->subject, object_store_bucket(stream), OBJECT_META))
         piece_sweep_note_description(stream, message->payload);
     if (message->type != RECORD_PUBLISH ||
@@ -131,12 +164,14 @@ static void note_message(Stream *stream, const Record *message, int sign) {
         return;
     Map64 *flying = &stream->parts->uploads.flying;
     uint64_t key = hash_slice(message->subject);
-    Pieces *pieces = map64_get(flying, key);
-    if (!pieces)
-        map64_put(flying, key, pieces = mem_zalloc(sizeof *pieces));
-    pieces->count += (uint64_t)sign;
-    pieces->bytes += (uint64_t)sign * message->payload.len;
-    if (pieces->count == 0)
+    Flight *flight = map64_get(flying, key);
+    if (!flight)
+        map64_put(flying, key, flight = mem_zalloc(sizeof *flight));
+    flight->pieces.count += (uint64_t)sign;
+    flight->pieces.bytes += (uint64_t)sign * message->payload.len;
+    flight->beyond_limits +=
+        sign > 0 && stream->config->discard == DISCARD_NEW && is_flying_beyond_limits(stream);
+    if (flight->pieces.count == 0)
         mem_free(map64_remove(flying, key));
 }
 
@@ -154,9 +189,15 @@ void upload_note_entry(Stream *stream, const Record *record, int sign) {
 
 /* The sizes must be short too: a client that only counts its pieces otherwise is not refused. */
 static uint64_t count_missing(Stream *stream, Slice subject, const ObjectMeta *object) {
-    const Pieces *flying = map64_get(&stream->parts->uploads.flying, hash_slice(subject));
-    Pieces all = flying ? *flying : (Pieces){0};
+    const Flight *flight = map64_get(&stream->parts->uploads.flying, hash_slice(subject));
+    const int64_t size_max = stream->config->object_value_size_max;
+    Pieces all = flight ? flight->pieces : (Pieces){0};
     SubjectState stored;
+
+    if (flight && flight->beyond_limits)
+        return flight->beyond_limits;
+    if (size_max > 0 && object->size > (uint64_t)size_max) /* the last of them will be refused */
+        all = (Pieces){0};
     stream_subject_state(stream, subject, &stored);
     if (!upload_is_purging(stream, subject)) {
         all.count += stored.count;
@@ -166,12 +207,15 @@ static uint64_t count_missing(Stream *stream, Slice subject, const ObjectMeta *o
     return all.count < object->chunks && all.bytes < object->size ? object->chunks - all.count : 0;
 }
 
-/* A bucket with sources may get the pieces from there. One that never lost a message has lost no
- * piece, and takes any description as nats-server does. */
-static bool may_have_lost_pieces(Stream *stream) {
-    return !stream->sources &&
-           (stream->state.messages < jumps_distance(&stream->jumps, 0, stream->state.last_seq) ||
-            upload_purges_in_flight(stream));
+/* A bucket with sources may get the pieces from there. As in nats-server, a client may also send
+ * them behind the description of a new name, unless the bucket may have removed or refused some. */
+static bool may_get_pieces_later(Stream *stream, Slice name, Slice pieces) {
+    if (stream->sources)
+        return true;
+    return stream->state.messages == jumps_distance(&stream->jumps, 0, stream->state.last_seq) &&
+           !upload_purges_in_flight(stream) && !stream->failed_writes &&
+           !stream_last_of(stream, name) && !stream_last_of(stream, pieces) &&
+           !upload_flying_pieces(stream, pieces).count;
 }
 
 ApiError upload_check(Stream *stream, const Record *draft) {
@@ -184,8 +228,9 @@ ApiError upload_check(Stream *stream, const Record *draft) {
         return api_error(JSStreamNotFoundErr);
     Buf subject = {0};
     object_subject_write(&subject, object_store_bucket(stream), OBJECT_CHUNK, object.nuid);
-    uint64_t missing =
-        may_have_lost_pieces(stream) ? count_missing(stream, buf_slice(&subject), &object) : 0;
+    uint64_t missing = may_get_pieces_later(stream, draft->subject, buf_slice(&subject))
+                           ? 0
+                           : count_missing(stream, buf_slice(&subject), &object);
     if (!missing)
         remember_description(stream, draft, buf_slice(&subject));
     buf_done(&subject);

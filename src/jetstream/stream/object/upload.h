@@ -1,7 +1,7 @@
 /* Upload: clients of object stores publish the pieces of an object first ($O.<bucket>.C.<nuid>) and
- * then its description ($O.<bucket>.M.<name>). Pieces may go before the description comes: by the
- * sweep (piece_sweep.h), by limits or by a purge. The leader then refuses the description before
- * it proposes it, so no replica ever sees it. */
+ * then its description ($O.<bucket>.M.<name>). Pieces may be refused, or go before the description
+ * comes: by the sweep (piece_sweep.h), by limits or by a purge. The leader then refuses the
+ * description before it proposes it, so no replica ever sees it. */
 #pragma once
 
 #include "jetstream/call/api_error.h"
@@ -10,8 +10,9 @@
 
 /* Embedded in StreamParts. */
 typedef struct Uploads {
-    Map64 flying; /* hash of a subject -> its Pieces that are proposed and not applied yet */
-    struct RecentWrites *recent; /* NULL until the first description or purge */
+    Map64 flying; /* hash of a subject -> its pieces that are proposed and not applied yet */
+    uint64_t flying_messages, flying_bytes; /* of all subjects, as the limits count them */
+    struct RecentWrites *recent;            /* NULL until the first description or purge */
 } Uploads;
 
 typedef struct Pieces {
@@ -27,6 +28,9 @@ static inline Slice object_store_bucket(const Stream *stream) {
 
 /* The stored messages of a subject. It visits each of them. */
 Pieces upload_stored_pieces(Stream *stream, Slice subject);
+
+/* Those that are proposed and not applied yet. */
+Pieces upload_flying_pieces(const Stream *stream, Slice subject);
 
 /* An entry of an object store was proposed (sign 1), or was applied or refused (sign -1). */
 void upload_note_entry(Stream *stream, const Record *record, int sign);
