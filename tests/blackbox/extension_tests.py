@@ -292,6 +292,21 @@ def extensions_leases_survive_kills_for_their_time(context):
 
 
 @test(workers=(1, 4))
+def extensions_bound_leases_survive_a_stop(context, conf):
+    with Server(context.binary, conf=conf) as server:
+        with Wire(server.port) as wire:
+            wire.api("STREAM.CREATE.S", {"name": "S", "subjects": ["s.>"]})
+            wire.sub("holder")
+            wire.request("s.subscribed", "me", {"HW-Lease": "1h", "HW-Lease-Bind": "holder"})
+            wire.request("s.connected", "me", {"HW-Lease": "1h"})
+            assert wire.api("HW.TOUCH.S", {"subject": "s.connected", "seq": 2, "connection": True})["success"]
+            server.stop()
+        server.start()
+        with Wire(server.port) as wire:
+            assert wire.api("STREAM.INFO.S", {"hw_chunks": True})["hw_leases"] == 2
+
+
+@test(workers=(1, 4))
 def extensions_ranges_of_objects_are_read(context, conf):
     data = os.urandom(1_000_003)
 

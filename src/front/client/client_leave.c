@@ -1,10 +1,11 @@
 /* Removes the subscriptions of a client that is closed. Very many go in steps, and so do those of
  * many clients that close at once: they get nothing meanwhile, and the client is freed after the
  * last of them. */
+#include "front/client/client_leave.h"
+
 #include "base/log.h"
 #include "base/mem.h"
 #include "bus/mail_credit.h"
-#include "front/client/client_private.h"
 #include "io/chore.h"
 
 /* Until a turn has spent so many budgets, the clients that close remove queue members at once. */
@@ -61,7 +62,7 @@ static bool step(Chore *chore) {
         Sub *sub = sub_table_next(&leave->subs, &leave->at);
         if (!sub)
             return true;
-        sub_remove(sub);
+        client_leave_sub(leave->client, sub);
     }
     return false;
 }
@@ -76,9 +77,21 @@ static void end(Chore *chore) {
     mem_free(leave);
 }
 
+static void leave_at_once(Client *client) {
+    Sub *sub;
+
+    for (uint32_t at = 0; client->subs.len && (sub = sub_table_next(&client->subs, &at));) {
+        if (log_wants(LOG_TRACE_LEVEL))
+            client_trace_delsub(client, sub);
+        client_leave_sub(client, sub);
+    }
+    client->clients->stats.subscriptions -= client->subs.len;
+    sub_table_done(&client->subs);
+}
+
 void client_leave(Client *client) {
     if (port_may_leave_at_once(&client->port, client->subs.len) || log_wants(LOG_TRACE_LEVEL)) {
-        client_remove_subs(client);
+        leave_at_once(client);
         return;
     }
     if (client->dialect)

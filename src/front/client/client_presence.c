@@ -1,7 +1,7 @@
 /* Presence: a subject that has a subscriber exactly as long as a connection is open, so that others
  * can tell, on any worker, that it is gone. Made when it is first asked for. */
 #include "base/mem.h"
-#include "front/client/client_private.h"
+#include "front/client/client_leave.h"
 
 typedef struct Presence {
     Port port;
@@ -62,7 +62,7 @@ void client_end_presence(const Client *client) {
         return;
     task_cancel(&presence->task);
     if (presence->sub)
-        sub_remove(presence->sub);
+        client_leave_sub(client, presence->sub);
     mem_free(presence);
 }
 
