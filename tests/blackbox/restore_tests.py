@@ -79,6 +79,18 @@ def restored_leases_end_with_their_markers(context):
 
 
 @test()
+def a_restored_lease_is_kept_beyond_max_age(context):
+    with Server(context.binary) as server, Wire(server.port) as wire:
+        wire.api("STREAM.CREATE.S", {"name": "S", "subjects": ["s.>"], "max_age": 200_000_000})
+        wire.request("s.lock", "me", {"HW-Lease": "1h"})
+        wire.request("s.other", "v")
+        until(lambda: wire.api("STREAM.INFO.S")["state"]["messages"] == 1, "the other message to expire")
+        back_up_and_delete(wire)(wire)
+        wire.request("s.other", "v")
+        assert wire.api("HW.TOUCH.S", {"subject": "s.lock", "seq": 1})["success"]
+
+
+@test()
 def a_restored_mirror_keeps_leases_for_its_promotion_and_a_source_has_none(context):
     with Server(context.binary) as server, Wire(server.port) as wire:
         wire.api("STREAM.CREATE.S", CONFIG)

@@ -2,6 +2,7 @@
 
 #include "base/bytes.h"
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/stream_parts.h"
 #include "journal/offline.h"
 #include "journal/raft/replica_renew.h"
@@ -47,14 +48,22 @@ static bool exceeds(uint64_t count, int64_t limit) {
     return limit > 0 && count > (uint64_t)limit;
 }
 
+static bool is_oldest_beside_leases(Stream *stream, uint64_t seq) {
+    uint64_t first = stream->state.first_seq;
+    while (first && first < seq && stream_is_kept_lease(stream, first))
+        first = msg_index_next(stream->index, first + 1);
+    return first == seq;
+}
+
 static bool is_over_a_limit(Stream *stream, uint64_t seq, Slice subject) {
     const StreamConfig *config = stream->config;
     SubjectState of_subject;
     stream_subject_state(stream, subject, &of_subject);
     if (seq == of_subject.first_seq && exceeds(of_subject.count, config->max_msgs_per_subject))
         return true;
-    return seq == stream->state.first_seq && (exceeds(stream->state.messages, config->max_msgs) ||
-                                              exceeds(stream->state.bytes, config->max_bytes));
+    return is_oldest_beside_leases(stream, seq) &&
+           (exceeds(stream->state.messages, config->max_msgs) ||
+            exceeds(stream->state.bytes, config->max_bytes));
 }
 
 static bool is_rolled_up(const Stream *stream, uint64_t seq, Slice subject) {

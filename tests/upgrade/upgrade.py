@@ -36,6 +36,7 @@ level10-cluster-policy (a bucket policy; an object and an upload that asked for 
 grants-killed, key-grants-killed (stored keys with grants and old secrets, in the checkpoint and behind it),
 rotated-grants-killed, key-rotated-grants-killed (the same with several old secrets),
 deletes-killed, key-deletes-killed (deletes in the log that passed max_bytes),
+leases-killed, key-leases-killed (streams that keep their leases beyond max_msgs, by the checkpoint and by the log),
 hole-killed, key-hole-killed, v030-hole-killed (the check zeroes a part of the log, with and without notes of outcomes),
 cluster-evacuated, key-cluster-evacuated (evacuated servers, in the checkpoint and behind it),
 cluster-jumped, key-cluster-jumped (restored at level 11: jumps in checkpoints, index files and the log),
@@ -58,6 +59,7 @@ import grants_store  # noqa: E402
 import hole_store  # noqa: E402
 import jumped_store  # noqa: E402
 import keys_store  # noqa: E402
+import leases_store  # noqa: E402
 import placeholders_store  # noqa: E402
 import policy_store  # noqa: E402
 import readers_store  # noqa: E402
@@ -527,6 +529,11 @@ def make_deletes(binary, name):
         pack(name, folder, deletes_store.make(binary, name, f"{folder}/store"))
 
 
+def make_leases(binary, name):
+    with tempfile.TemporaryDirectory() as folder:
+        pack(name, folder, leases_store.make(binary, name, f"{folder}/store"))
+
+
 def make_hole(binary, name):
     with tempfile.TemporaryDirectory() as folder:
         pack(name, folder, hole_store.make(binary, name, f"{folder}/store"))
@@ -658,6 +665,8 @@ def check_fixture(binary, file):
         wrong = list(grants_store.check(binary, f"{FIXTURES}/{file}", differences))
     elif "-deletes-" in name:
         wrong = deletes_store.check(binary, f"{FIXTURES}/{file}")
+    elif "-leases-" in name:
+        wrong = leases_store.check(binary, f"{FIXTURES}/{file}")
     elif "-hole-" in name:
         wrong = hole_store.check(binary, f"{FIXTURES}/{file}")
     elif "-versions-" in name:
@@ -675,6 +684,7 @@ def main():
     if options.make:
         maker = make_cluster if "-cluster-" in options.make else make_target if options.make.endswith("-target") else make
         maker = make_grants if "-grants-" in options.make else maker
+        maker = make_leases if "-leases-" in options.make else maker
         maker = make_hole if "-hole-" in options.make else maker
         (make_versions if "-versions-" in options.make else make_deletes if "-deletes-" in options.make else maker)(options.binary, options.make)
         return 0

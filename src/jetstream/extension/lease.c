@@ -33,6 +33,10 @@ static size_t count_leases(const Stream *stream) {
     return stream->leases ? stream->leases->by_seq.len : 0;
 }
 
+static bool has_lease(const Stream *stream, uint64_t seq) {
+    return lease_find(stream, seq) != NULL;
+}
+
 static int64_t ends_at(const Lease *lease) {
     return lease->bind.len ? lease->unbound_ns : lease->due_ns;
 }
@@ -49,15 +53,24 @@ static bool ends_leases(const Stream *stream) {
     return stream_is_served(stream) && !stream->config->has_mirror;
 }
 
-static void arm(Stream *stream) {
-    Leases *leases = stream->leases;
-    if (!ends_leases(stream) || !leases->dues.len)
-        return;
-    int64_t wait_ns = leases->dues.heap[0].due_ns - jetstream_now_ns(stream->js);
+/* Its leases were stored below LIMITS_LEVEL. Nothing announces that level, so the timer looks. */
+static bool awaits_keeping(const Stream *stream) {
+    return stream_is_served(stream) && count_leases(stream) && !stream_keeps_leases(stream);
+}
+
+static void wake_within(Leases *leases, int64_t wait_ns) {
     wait_ns = wait_ns < 0 ? 0 : wait_ns > sleep_max_ns ? sleep_max_ns : wait_ns;
     uint64_t due_ns = clock_mono_ns() + (uint64_t)wait_ns;
     if (!timer_is_set(&leases->timer) || due_ns < leases->timer.due_ns)
-        timer_set(stream->group.home, &leases->timer, due_ns);
+        timer_set(leases->stream->group.home, &leases->timer, due_ns);
+}
+
+static void arm(Stream *stream) {
+    Leases *leases = stream->leases;
+    if (ends_leases(stream) && leases->dues.len)
+        wake_within(leases, leases->dues.heap[0].due_ns - jetstream_now_ns(stream->js));
+    if (awaits_keeping(stream))
+        wake_within(leases, ns_per_second);
 }
 
 static bool is_current(void *cookie, TtlDue due) {
@@ -89,13 +102,14 @@ static void write_end(const Stream *stream, uint64_t seq, Slice bind, Buf *out) 
     buf_append_lit(out, "\r\n\r\n");
 }
 
-/* A marker that no consumer of an interest stream wants would take a sequence and end nothing. In a
- * fenced stream it would fail the move. */
+/* A marker that no consumer of an interest stream wants ends only a kept lease. In a fenced stream
+ * it would fail the move. */
 static void propose_end(Stream *stream, const Lease *lease) {
     Buf headers = {0};
     Slice subject;
-    if (stream_subject_of(stream, lease->seq, &subject) || stream_passes_by(stream, subject) ||
-        stream_is_fenced(stream))
+    const bool is_kept = stream_keeps_leases(stream);
+    if (stream_subject_of(stream, lease->seq, &subject) ||
+        (!is_kept && stream_passes_by(stream, subject)) || stream_is_fenced(stream))
         return;
     subject = arena_copy(stream->group.home->turn, subject); /* admitting it may expire others */
     write_end(stream, lease->seq, lease->bind, &headers);
@@ -107,18 +121,16 @@ static void propose_end(Stream *stream, const Lease *lease) {
     PubHeaders ask;
     PubVerdict verdict;
     pub_headers_parse(draft.headers, &ask);
-    draft.flags = delete_marker_flag_of(stream, &draft, &ask);
+    draft.flags = is_kept ? RECORD_DELETES : delete_marker_flag_of(stream, &draft, &ask);
     if (!stream_is_crowded(stream) && stream_fits(stream, &draft) &&
         stream_admit(stream, &draft, &ask, &verdict))
         stream_submit(stream, &draft, &(ProposalContext){.kind = PROPOSED_PUBLISH});
     buf_done(&headers);
 }
 
-static void on_timer(Timer *timer) {
-    Leases *leases = CONTAINER_OF(timer, Leases, timer);
-    Stream *stream = leases->stream;
+static void end_due(Stream *stream) {
     int64_t now_ns = stream_clock(stream);
-    TtlQueue *dues = &leases->dues;
+    TtlQueue *dues = &stream->leases->dues;
 
     for (unsigned left = ENDS_PER_TICK; left && dues->len && dues->heap[0].due_ns <= now_ns;
          left--) {
@@ -130,6 +142,14 @@ static void on_timer(Timer *timer) {
         propose_end(stream, lease);
         ttl_queue_push(dues, now_ns + retry_ns, seq); /* unless it is gone by then */
     }
+}
+
+static void on_timer(Timer *timer) {
+    Stream *stream = CONTAINER_OF(timer, Leases, timer)->stream;
+    if (awaits_keeping(stream))
+        stream_propose_keeping(stream, stream_clock(stream));
+    if (ends_leases(stream))
+        end_due(stream);
     arm(stream);
 }
 
@@ -201,6 +221,8 @@ static Lease *put(Stream *stream, uint64_t seq, int64_t ttl_ns, int64_t due_ns, 
 }
 
 static void tend(Lease *lease) {
+    if (awaits_keeping(lease->stream))
+        arm(lease->stream);
     if (!ends_leases(lease->stream))
         return;
     if (lease->bind.len)
@@ -267,7 +289,8 @@ static ApiError check(const PubCase *pub, uint64_t *out_current) {
         return invalid(pub, "what it is bound to is no subject");
     if (pub->view)
         return invalid(pub, "not in a batch");
-    if (config->retention != RETENTION_LIMITS || config->allow_msg_counter ||
+    if ((config->retention != RETENTION_LIMITS && !stream_keeps_leases(stream)) ||
+        config->allow_msg_counter ||
         (config->discard == DISCARD_NEW && config->discard_new_per_subject))
         return invalid(pub, "not on such a stream");
     if (pub_headers_are_tombstone(ask))
@@ -334,6 +357,10 @@ static void leases_free(Stream *stream) {
 static void start(Stream *stream) {
     uint64_t seq;
     void *value;
+    if (awaits_keeping(stream)) {
+        stream_propose_keeping(stream, stream_clock(stream));
+        arm(stream);
+    }
     if (stream->config->has_mirror)
         return;
     for (size_t at = 0; map64_next(&stream->leases->by_seq, &at, &seq, &value);) {
@@ -418,6 +445,8 @@ const LeaseOps lease_ops = {
     .check = check,
     .on_stored = on_stored,
     .count = count_leases,
+    .has = has_lease,
+    .propose_keeping = stream_propose_keeping,
     .forget = forget,
     .apply_refresh = stream_apply_refresh,
     .propose_due = stream_propose_due,

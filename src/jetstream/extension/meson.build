@@ -14,6 +14,7 @@ jetstream_sources += files(
 )
 world_tests += files(
   'extension_test.c',
+  'limits_test.c',
   'long_answers_test.c',
   'txn_test.c',
   'stream_extension_test.c',

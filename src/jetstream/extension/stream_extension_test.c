@@ -215,8 +215,9 @@ static bool wants_nothing(Slice subject) {
     return false;
 }
 
-static void the_end_of_a_lease_waits_for_a_consumer_that_wants_it(void **state) {
+static void below_its_level_the_end_of_a_lease_waits_for_a_consumer(void **state) {
     Stream *stream = world_stream(CONFIG);
+    world.options.max_cluster_level = LIMITS_LEVEL - 1;
     (void)world_request(stream, "s.a", "HW-Lease: 1s\n", "x");
     stream->config->retention = RETENTION_INTEREST;
     script.wants = wants_nothing;
@@ -239,7 +240,7 @@ int main(void) {
         TEST(a_lost_index_file_takes_leases_and_touched_times_along),
         TEST(a_purge_takes_leases_and_touched_times_along),
         TEST(a_lease_is_refused_if_its_end_would_be_too_large),
-        TEST(the_end_of_a_lease_waits_for_a_consumer_that_wants_it),
+        TEST(below_its_level_the_end_of_a_lease_waits_for_a_consumer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,15 +1,18 @@
 /* RECORD_REFRESH: subject: the key; payload, little endian: u64 seq, i64 ttl in ns (-1: never; 0: a
- * lease's own), then what a lease is bound to from now on. */
+ * lease's own), then what a lease is bound to from now on. With REFRESH_KEEPS_LEASES it has no
+ * subject and no payload, and the stream keeps its leases from then on (lease_ops.h). */
 #include "jetstream/extension/stream_refresh.h"
 
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/log.h"
 #include "jetstream/call/call.h"
 #include "jetstream/consumer/touch_feed.h"
 #include "jetstream/extension/lease.h"
 
 enum { REFRESH_BYTES = 16 };
+enum { REFRESH_KEEPS_LEASES = 0x01 }; /* Record.flags */
 
 static void propose(Stream *stream, const RefreshRequest *request, int64_t now_ns, ApiCall *call) {
     ASSERT_HOME(&stream->group);
@@ -40,6 +43,14 @@ void stream_propose_due(Stream *stream, Slice subject, uint64_t seq, int64_t due
     propose(stream, &request, now_ns, NULL);
 }
 
+void stream_propose_keeping(Stream *stream, int64_t time_ns) {
+    if (stream_keeps_leases(stream) || !jetstream_has_level(stream->js, LIMITS_LEVEL))
+        return;
+    Record draft = {.type = RECORD_REFRESH, .flags = REFRESH_KEEPS_LEASES, .time_ns = time_ns};
+    journal_append(stream->js->journal, &stream->group, &draft,
+                   &(ProposalContext){.kind = PROPOSED_CALL}, true);
+}
+
 static ApiError check(Stream *stream, const Record *record, Arena *texts, uint64_t *out_seq) {
     uint64_t seq = stream_last_of(stream, record->subject);
     const MsgSlot *slot = seq ? msg_index_get(stream->index, seq) : NULL;
@@ -66,7 +77,7 @@ static ApiError check(Stream *stream, const Record *record, Arena *texts, uint64
 
 static void answer(Stream *stream, ApiCall *call, uint64_t seq, int64_t due_ns) {
     const MsgSlot *slot = msg_index_get(stream->index, seq);
-    int64_t max_age_ns = stream->config->max_age_ns;
+    int64_t max_age_ns = stream_is_kept_lease(stream, seq) ? 0 : stream->config->max_age_ns;
     if (!(slot->size & MSG_NEVER) && max_age_ns > 0 && slot->time_ns <= INT64_MAX - max_age_ns &&
         slot->time_ns + max_age_ns < due_ns)
         due_ns = slot->time_ns + max_age_ns;
@@ -83,6 +94,14 @@ static void answer(Stream *stream, ApiCall *call, uint64_t seq, int64_t due_ns) 
 }
 
 void stream_apply_refresh(Stream *stream, const Record *record, ApiCall *call) {
+    if (record->flags & REFRESH_KEEPS_LEASES) {
+        if (stream->is_started && !stream_keeps_leases(stream) && stream->js->leases->count(stream))
+            LOG_INFO("stream keeps its leases beyond its limits from now on",
+                     "account=%.*s stream=%.*s", SLICE_ARG(account_name(stream->account)),
+                     SLICE_ARG(stream_name(stream)));
+        stream_begin_keeping_leases(stream);
+        return;
+    }
     uint64_t seq = 0;
     ApiError error = check(stream, record, call ? stream->group.home->turn : NULL, &seq);
     if (api_failed(error)) {

@@ -16,5 +16,7 @@ enum { REFRESH_NEVER = -1, REFRESH_AS_BEFORE = 0 };
 void stream_propose_refresh(Stream *stream, const RefreshRequest *request, ApiCall *call);
 /* LeaseOps.propose_due. */
 void stream_propose_due(Stream *stream, Slice subject, uint64_t seq, int64_t due_ns);
+/* LeaseOps.propose_keeping. */
+void stream_propose_keeping(Stream *stream, int64_t time_ns);
 /* RECORD_REFRESH. */
 void stream_apply_refresh(Stream *stream, const Record *record, ApiCall *call);

@@ -52,6 +52,7 @@ static const Section sections[] = {
     {23, clock_step_save, clock_step_load},
     {24, republish_save, republish_load},
     {25, stream_jump_save, stream_jump_load},
+    {26, stream_keeping_save, stream_keeping_load},
     {30, stream_txn_save, stream_txn_load},
     {31, txn_state_save, txn_state_load},
     {28, write_receipts_save, write_receipts_load},

@@ -214,8 +214,10 @@ static void append(SourceOrigin *source, const Message *message, const Delivered
         mirror_touch_rewrite_ttl(source, delivered->time_ns, &draft);
     if (rolls_up(stream, draft.headers))
         draft.flags |= SOURCE_ROLLS_UP;
-    if (source->is_mirror && is_leased(stream, draft.headers))
+    if (source->is_mirror && is_leased(stream, draft.headers)) {
         draft.flags |= SOURCE_LEASED;
+        stream->js->leases->propose_keeping(stream, draft.time_ns);
+    }
     const bool is_delete = passes_as_delete(stream, &draft);
     if (is_delete)
         draft.flags |= SOURCE_DELETES;

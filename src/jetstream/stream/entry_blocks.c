@@ -6,6 +6,7 @@
 #include "jetstream/stream/batch/stream_batch.h"
 #include "jetstream/stream/batch/txn_entry.h"
 #include "jetstream/stream/expired.h"
+#include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/stream_parts.h"
 
 /* ---- messages that are stored ---- */
@@ -19,8 +20,9 @@ static bool has_pushed_out(Stream *stream, const Record *message) {
         (config->max_bytes <= 0 ||
          state->bytes + record_bytes(message) <= (uint64_t)config->max_bytes))
         return true;
-    return stream_index_has_message(stream, state->first_seq) &&
-           stream_index_has_message(stream, msg_index_next(stream->index, state->first_seq + 1));
+    const uint64_t first = stream_first_evictable(stream);
+    return !first || (stream_index_has_message(stream, first) &&
+                      stream_index_has_message(stream, msg_index_next(stream->index, first + 1)));
 }
 
 static bool has_stored(Stream *stream, const Record *message) {

@@ -1,6 +1,7 @@
 #include "jetstream/stream/expired.h"
 
 #include "jetstream/message/stream_index.h"
+#include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/stream_parts.h"
 
 /* The regular removal comes first, with its markers, and so does a touch that is in flight. */
@@ -8,6 +9,10 @@ static const int64_t REMOVAL_NS = 250ll * NS_PER_MS;
 
 static int64_t deadline_of(const Stream *stream) {
     return jetstream_now_ns(stream->js) - REMOVAL_NS;
+}
+
+static int64_t max_age_of(const Stream *stream, uint64_t seq) {
+    return stream_is_kept_lease(stream, seq) ? 0 : stream->config->max_age_ns;
 }
 
 bool stream_has_expired(Stream *stream) {
@@ -19,12 +24,13 @@ Expired stream_is_expired(const Stream *stream, uint64_t seq) {
     const Expiry *expiry = &stream->parts->expiry;
     const MsgSlot *slot = stream_may_expire(stream) ? msg_index_get(stream->index, seq) : NULL;
     const uint32_t flags = slot && config->allow_msg_ttl ? slot->size : 0;
+    const int64_t age_ns = slot ? max_age_of(stream, seq) : 0;
 
-    if (!slot || flags & MSG_NEVER || (config->max_age_ns <= 0 && !(flags & MSG_HAS_TTL)) ||
+    if (!slot || flags & MSG_NEVER || (age_ns <= 0 && !(flags & MSG_HAS_TTL)) ||
         stream_never_expires(stream))
         return EXPIRED_NO;
     const int64_t deadline_ns = deadline_of(stream);
-    if (config->max_age_ns > 0 && slot->time_ns <= deadline_ns - config->max_age_ns)
+    if (age_ns > 0 && slot->time_ns <= deadline_ns - age_ns)
         return EXPIRED_YES;
     if (!(flags & MSG_HAS_TTL) || !expiry->ttls.len || expiry->ttls.heap[0].due_ns > deadline_ns)
         return EXPIRED_NO;
@@ -35,7 +41,7 @@ Expired stream_is_expired(const Stream *stream, uint64_t seq) {
 int64_t stream_expires_at(const Stream *stream, uint64_t seq, Slice headers) {
     const MsgSlot *slot = msg_index_get(stream->index, seq);
     const uint32_t flags = slot && stream->config->allow_msg_ttl ? slot->size : 0;
-    const int64_t age_ns = stream->config->max_age_ns;
+    const int64_t age_ns = max_age_of(stream, seq);
     int64_t due_ns = INT64_MAX;
 
     if (!slot || flags & MSG_NEVER || stream_never_expires(stream))
@@ -52,8 +58,9 @@ int64_t stream_expires_at(const Stream *stream, uint64_t seq, Slice headers) {
 uint64_t stream_skip_aged(Stream *stream, uint64_t seq) {
     const StreamConfig *config = stream->config;
 
-    /* With times to live, an old message may be one that never expires. */
-    if (config->max_age_ns <= 0 || config->allow_msg_ttl || !stream_has_expired(stream))
+    /* With times to live or leases, an old message may be one that max_age does not remove. */
+    if (config->max_age_ns <= 0 || config->allow_msg_ttl || stream_keeps_leases(stream) ||
+        !stream_has_expired(stream))
         return seq;
     const uint64_t first = stream_seq_at_time(stream, deadline_of(stream) - config->max_age_ns);
     return first > seq ? first : seq;

@@ -24,7 +24,11 @@ static void propose(Stream *stream, const Record *draft) {
 /* What a source has copied is no lease there, nor in a mirror of that stream. */
 bool stream_copy_is_leased(const Stream *stream, const PubHeaders *ask) {
     const StreamConfig *config = stream->config;
-    return ask->lease.len && config->retention == RETENTION_LIMITS && !config->allow_msg_counter &&
+    if (!ask->lease.len)
+        return false;
+    const bool may_hold = config->retention == RETENTION_LIMITS ||
+                          (!config->has_mirror && jetstream_has_level(stream->js, LIMITS_LEVEL));
+    return may_hold && !config->allow_msg_counter &&
            !((config->has_mirror || config->source_count) && ask->stream_source.len) &&
            (!config->has_mirror || jetstream_has_level(stream->js, MIRROR_LEASES_LEVEL));
 }
@@ -37,6 +41,8 @@ void stream_propose_copy(Stream *stream, const StoredMsg *msg, CopyEnd end) {
     bytes_put_u64(payload + IS_LEASED_AT, end.is_leased);
     if (msg->payload.len)
         memcpy(payload + COPY_PREFIX_BYTES, msg->payload.ptr, msg->payload.len);
+    if (end.is_leased)
+        stream->js->leases->propose_keeping(stream, stream_clock(stream));
     propose(stream,
             &(Record){.type = RECORD_COPY,
                       .time_ns = stream_clock(stream),

@@ -357,6 +357,12 @@ bool stream_may_flag_rules(const Stream *stream) {
     return jetstream_has_level(stream->js, RULE_FLAGS_LEVEL);
 }
 
+/* No limit removes such a lease, so none may refuse its marker either. */
+static bool ends_kept_lease(const PubCase *pub) {
+    return pub->ask && pub->ask->lease_ended.len && record_is_delete(pub->message) &&
+           stream_keeps_leases(pub->stream);
+}
+
 static ApiError decide(const PubCase *pub, PubVerdict *verdict) {
     Stream *stream = pub->stream;
     const Record *message = pub->message;
@@ -373,12 +379,12 @@ static ApiError decide(const PubCase *pub, PubVerdict *verdict) {
         return api_error(JSMessageIncrMissingErr);
     if (is_object_too_large(stream, message, pub->view))
         return api_error(JSStreamMessageExceedsMaximumErr);
-    verdict->is_unwanted = stream_passes_by(stream, message->subject);
+    verdict->is_unwanted = stream_is_unwanted(stream, message->subject, ask);
     if (verdict->is_unwanted)
         return API_OK;
     if (ask && ask->ttl_kind == TTL_INVALID)
         return api_error(JSMessageTTLInvalidErr);
-    const char *text = config->discard == DISCARD_NEW
+    const char *text = config->discard == DISCARD_NEW && !ends_kept_lease(pub)
                            ? stream_check_discard_new(stream, message, pub->view)
                            : NULL;
     if (!text)
@@ -439,6 +445,13 @@ bool stream_admit(Stream *stream, const Record *draft, const PubHeaders *ask,
                   PubVerdict *out_verdict) {
     const StreamConfig *config = stream->config;
     *out_verdict = (PubVerdict){0};
+    if (ask && ask->lease_bind.len && !ask->lease.len) {
+        out_verdict->error = api_error_with(stream->group.home->turn, HWLeaseInvalidF,
+                                            LIT("HW-Lease-Bind needs HW-Lease"));
+        return false;
+    }
+    if (ask && ask->lease.len)
+        stream->js->leases->propose_keeping(stream, draft->time_ns);
     if (stream_decides_early(stream) && draft_has_blocks(stream, draft) &&
         !(ask && expected_search_is_needed(stream, ask))) {
         stream_expire_quietly(stream, draft->time_ns);

@@ -4,6 +4,7 @@
  * other servers have replicas, whose clocks may differ. */
 #include "io/clock.h"
 #include "jetstream/stream/entry_blocks.h"
+#include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/stream_jump.h"
 #include "jetstream/stream/stream_parts.h"
 #include "proto/bucket.h"
@@ -110,7 +111,8 @@ static uint64_t first_by_age(Stream *stream, const MsgSlot **out_slot) {
     uint64_t seq;
     while ((seq = msg_index_next(stream->index, parts->expiry.age_seq))) {
         *out_slot = msg_index_get(stream->index, seq);
-        if (!((*out_slot)->size & MSG_NEVER) || !minds_ttls(stream))
+        const bool is_forever = (*out_slot)->size & MSG_NEVER && minds_ttls(stream);
+        if (!is_forever && !stream_is_kept_lease(stream, seq))
             return seq;
         parts->expiry.age_seq = seq + 1;
     }

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "jetstream/index/msg_base.h"
+#include "jetstream/index/packed.h"
 #include "jetstream/message/match_scan.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/purge/purge_memo.h"
@@ -213,7 +214,7 @@ void stream_drop(Stream *stream, uint64_t seq, bool has_advisory) {
 
 void stream_drop_unless_needed(Stream *stream, uint64_t seq) {
     Slice subject;
-    if (stream_subject_of(stream, seq, &subject) == OK &&
+    if (!stream_is_kept_lease(stream, seq) && stream_subject_of(stream, seq, &subject) == OK &&
         !consumer_set_needs(stream->consumers, seq, subject))
         drop_one(stream, seq, REMOVAL_UNNEEDED, false);
 }
@@ -261,7 +262,7 @@ static void drop_messages(Stream *stream, uint64_t next_seq) {
     retained_on_removed_all(stream);
     mem_free(parts->objects);
     parts->objects = NULL;
-    parts->expiry.ttl_live = 0;
+    parts->expiry.ttl_live = parts->evict_seq = 0;
     state->num_subjects = state->damaged = 0;
     state->last_seq = next_seq - 1;
     state->first_seq = next_seq;
@@ -308,15 +309,85 @@ static inline bool is_over_limits(const Stream *stream) {
              state->messages));
 }
 
+uint64_t stream_first_evictable(Stream *stream) {
+    StreamParts *parts = stream->parts;
+    uint64_t seq;
+
+    if (!parts->keeps_leases)
+        return stream->state.first_seq;
+    while ((seq = msg_index_next(stream->index, parts->evict_seq)) &&
+           stream_is_kept_lease(stream, seq))
+        parts->evict_seq = seq + 1;
+    return seq == stream->state.last_seq ? 0 : seq;
+}
+
+/* False: the stream is within max_msgs and max_bytes, or has nothing that they may remove. */
+static inline bool evict_one(Stream *stream) {
+    const uint64_t seq = is_over_limits(stream) ? stream_first_evictable(stream) : 0;
+    if (seq)
+        stream_drop(stream, seq, true);
+    return seq != 0;
+}
+
 void stream_enforce_limits(Stream *stream, SubjectId just_stored) {
     if (just_stored)
         enforce_subject(stream, just_stored);
-    while (is_over_limits(stream))
-        stream_drop(stream, stream->state.first_seq, true);
+    while (evict_one(stream))
+        continue;
 }
 
 bool stream_trim(Stream *stream, uint64_t max) {
-    for (; max && is_over_limits(stream); max--)
-        stream_drop(stream, stream->state.first_seq, true);
+    for (; max; max--)
+        if (!evict_one(stream))
+            return true;
     return !is_over_limits(stream);
+}
+
+/* ---- kept leases ---- */
+
+enum { KEEPING_VERSION = 1 };
+
+bool stream_keeps_leases(const Stream *stream) {
+    return stream->parts->keeps_leases;
+}
+
+void stream_begin_keeping_leases(Stream *stream) {
+    stream->parts->keeps_leases = true;
+}
+
+void stream_end_kept_lease(Stream *stream, uint64_t seq) {
+    const StreamConfig *config = stream->config;
+    StreamParts *parts = stream->parts;
+    Slice subject;
+
+    stream->js->leases->forget(stream, seq);
+    if (config->max_msgs_per_subject == 1) /* that limit removes it next */
+        return;
+    if (seq < parts->evict_seq)
+        parts->evict_seq = seq;
+    if (seq < parts->expiry.age_seq) {
+        parts->expiry.age_seq = seq;
+        parts->expiry.due_ns = INT64_MAX; /* the timer is set anew */
+    }
+    /* A work queue keeps what no consumer has had the chance to take. */
+    if (config->retention == RETENTION_INTEREST ||
+        (config->retention == RETENTION_WORKQUEUE &&
+         stream_subject_of(stream, seq, &subject) == OK &&
+         consumer_set_wants(stream->consumers, subject)))
+        stream_drop_unless_needed(stream, seq);
+}
+
+void stream_keeping_save(Stream *stream, Buf *out) {
+    if (stream->parts->keeps_leases)
+        packed_write_u64(out, KEEPING_VERSION);
+}
+
+Status stream_keeping_load(Stream *stream, Slice bytes) {
+    uint64_t version;
+    if (!packed_read_u64(&bytes, &version))
+        return ERR_CORRUPT;
+    if (version != KEEPING_VERSION)
+        return ERR_VERSION;
+    stream_begin_keeping_leases(stream);
+    return OK;
 }

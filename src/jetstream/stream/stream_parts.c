@@ -70,7 +70,7 @@ void stream_parts_configure(Stream *stream) {
     }
     if (stream->config->duplicate_window_ns <= 0)
         dup_window_done(&parts->duplicates);
-    parts->expiry.age_seq = 0;
+    parts->expiry.age_seq = parts->evict_seq = 0;
     parts->expiry.due_ns = INT64_MAX;
     if (!stream->config->allow_atomic)
         stream_batches_free(stream);

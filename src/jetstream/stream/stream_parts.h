@@ -118,6 +118,8 @@ struct StreamParts {
     Intake intake;
     StreamOutcomes outcomes;
     Expiry expiry;
+    bool keeps_leases;  /* an entry has said that no limit removes a lease (lease_ops.h) */
+    uint64_t evict_seq; /* all messages below it are such leases */
     ClockStep clock_step;
     DupWindow duplicates;
     Buf last_msg_id; /* of the last stored message */

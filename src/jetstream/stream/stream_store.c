@@ -38,6 +38,12 @@ static bool is_unread(Slice payload) {
     return payload.len && !payload.ptr;
 }
 
+/* The subject's last message if that is a kept lease; else 0. */
+static uint64_t kept_lease_of(Stream *stream, Slice subject) {
+    const uint64_t seq = stream->leases ? stream_last_of(stream, subject) : 0;
+    return seq && stream_is_kept_lease(stream, seq) ? seq : 0;
+}
+
 bool stream_store(Stream *stream, const StoreMsg *msg, StoredMsg *out_msg) {
     StreamParts *parts = stream->parts;
     StreamState *state = &stream->state;
@@ -48,6 +54,7 @@ bool stream_store(Stream *stream, const StoreMsg *msg, StoredMsg *out_msg) {
     if (msg->is_copy && msg->place)
         size |= MSG_IS_COPY;
     int64_t due_ns = stream_ttl_flags(msg->ask, msg->time_ns, &size);
+    const uint64_t ended_lease = kept_lease_of(stream, msg->subject);
 
     *out_msg = (StoredMsg){.seq = seq,
                            .time_ns = msg->time_ns,
@@ -90,6 +97,8 @@ bool stream_store(Stream *stream, const StoreMsg *msg, StoredMsg *out_msg) {
     }
     /* The heap copy must outlive its own eviction while the caller looks at it. */
     Shared *kept = msg->place ? NULL : shared_ref(out_msg->owner);
+    if (ended_lease)
+        stream_end_kept_lease(stream, ended_lease);
     stream_enforce_limits(stream, id);
     shared_unref(kept);
     return state->messages > 0; /* limits remove the newest message last */
@@ -134,6 +143,8 @@ static void roll_up(Stream *stream, const StoreMsg *store, uint64_t seq) {
 }
 
 void stream_pass_by(Stream *stream, const StoreMsg *msg) {
+    if (kept_lease_of(stream, msg->subject)) /* no older value becomes the last one again */
+        drop_subject_below(stream, subject_index_find(&stream->subjects, msg->subject), UINT64_MAX);
     stream_take_sequence(stream, msg->time_ns);
     if (msg->rolls_up && msg->ask && msg->ask->rollup.len)
         roll_up(stream, msg, stream->state.last_seq);
@@ -189,12 +200,12 @@ void stream_store_and_notify(Stream *stream, const StoreMsg *store,
     if (is_live && ask && ask->rollup.len)
         roll_up(stream, store, seq);
     stream_remember_msg_id(stream, ask, seq, store->time_ns);
+    if (has_leases) /* before a consumer can acknowledge it */
+        stream->js->leases->on_stored(stream, store, before, seq);
     if (context)
         notify(stream, store, is_live ? &msg : NULL, before, context);
     else if (is_live) /* a follower may host consumers */
         consumer_set_on_stored(stream->serving, &msg);
-    if (has_leases)
-        stream->js->leases->on_stored(stream, store, before, seq);
     if (!store->is_copy && ask && ask->schedule_next.len && stream->config->allow_msg_schedules)
         end_schedule(stream, ask);
 }
@@ -269,7 +280,7 @@ bool stream_apply_publish(Stream *stream, const Entry *entry, bool may_take_step
     const bool is_stale = is_stored && !verdict.is_unwanted && stream->config->allow_msg_counter &&
                           !counters_fit(stream, record, context != NULL);
     if (!is_stored) /* the decision has not come that far */
-        verdict.is_unwanted = !context && stream_passes_by(stream, record->subject);
+        verdict.is_unwanted = !context && stream_is_unwanted(stream, record->subject, ask);
     is_stored = stream_outcome_settle(stream, record, is_stored && !is_stale);
     if (is_stale && !is_stored) {
         if (context)

@@ -277,7 +277,7 @@ ApiError usage_check(Stream *stream, const Record *record) {
     if ((max < 0 && !mine->tiers) || !record)
         return API_OK;
     bool is_kept = stream->config->retention != RETENTION_INTEREST ||
-                   consumer_set_visible_count(stream->consumers) > 0;
+                   consumer_set_visible_count(stream->consumers) > 0 || stream->parts->keeps_leases;
     if (is_kept && mine->tiers)
         return check_tier(js, account_index(stream->account), tier_of(stream), kind,
                           stream->parts->intake.bytes + usage_of_record(stream, record));
