@@ -53,6 +53,34 @@ void near_name_try(NearName *near, Slice name) {
     }
 }
 
+static bool is_separator(char c) {
+    return c == '_' || c == '-';
+}
+
+/* word ends at a blank or a zero. */
+static bool is_word(Slice typed, const char *word) {
+    for (size_t at = 0;; at++, word++) {
+        while (at < typed.len && is_separator(typed.ptr[at]))
+            at++;
+        while (is_separator(*word))
+            word++;
+        if (*word == '*' || *word == ' ' || !*word)
+            return *word == '*' || at == typed.len;
+        if (at == typed.len || (typed.ptr[at] | 0x20) != (*word | 0x20))
+            return false;
+    }
+}
+
+bool near_name_is_among(Slice typed, const char *words) {
+    while (*words) {
+        if (is_word(typed, words))
+            return true;
+        const char *blank = strchr(words, ' ');
+        words = blank ? blank + 1 : "";
+    }
+    return false;
+}
+
 void near_name_write(const NearName *near, const char *prefix, Buf *out) {
     if (near->best.len > 0)
         buf_printf(out, ", did you mean \"%s%.*s\"?", prefix, SLICE_ARG(near->best));

@@ -221,7 +221,7 @@ void api_on_stream_msg_get(ApiCall *call) {
         api_reply_error(call, api_error(JSBadRequestErr));
     else if (!stream)
         api_reply_error(call, api_error(JSStreamNotFoundErr));
-    else if (call->headers.len && get_options_parse(call->headers, &options, &bad))
+    else if (call->headers.len && get_options_check(call->headers, api_arena(call), &options, &bad))
         api_reply_error(call, api_error_with(api_arena(call), HWBadHeaderF, bad));
     else if (!wait_for_state(call, stream, &options))
         answer(call, stream, &request, &options);

@@ -415,7 +415,8 @@ void direct_get_answer(Api *api, Stream *stream, Slice rest, const Message *mess
         return;
     if (!api_level_is_met(message->headers))
         api_send_status(api, stream->account, message->reply, LIT("412 Required Api Level"));
-    else if (message->headers.len && get_options_parse(message->headers, &options, &bad))
+    else if (message->headers.len &&
+             get_options_check(message->headers, stream->group.home->turn, &options, &bad))
         refuse_header(api, stream->account, message->reply, bad);
     else if ((!is_behind_its_origin(stream) && !get_options_must_wait(&options) &&
               !may_be_deposed(stream, forward_hops(message))) ||

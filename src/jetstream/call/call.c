@@ -7,6 +7,7 @@
 #include "bus/mail_credit.h"
 #include "jetstream/call/advisory.h"
 #include "jetstream/call/late_answer.h"
+#include "jetstream/call/misspelt_fields.h"
 #include "proto/headers.h"
 
 /* The receivers of so long an answer share its memory. Each copy of it would take new pages. */
@@ -204,6 +205,11 @@ Stream *api_call_stream(ApiCall *call) {
 }
 
 bool api_read_body(ApiCall *call, const JsonSchema *schema, JsonMode mode, void *out) {
+    const ApiError misspelt = misspelt_fields_check(call, schema);
+    if (api_failed(misspelt)) {
+        api_reply_error(call, misspelt);
+        return false;
+    }
     Buf why = {0};
     bool is_strict = call->js->options->limits.is_strict;
     bool is_good =

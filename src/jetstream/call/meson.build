@@ -14,6 +14,8 @@ jetstream_sources += files(
   'group_view.c',
   'jetstream_root.c',
   'late_answer.c',
+  'misspelt_fields.c',
+  'misspelt_headers.c',
   'restriction.c',
   'server_id.c',
 )

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/call/call.h"
+#include "jetstream/call/misspelt_fields.h"
 #include "jetstream/extension/hw_api.h"
 #include "jetstream/index/subject_chain.h"
 #include "jetstream/index/subject_order.h"
@@ -421,9 +422,12 @@ void api_on_hw_keys(ApiCall *call) {
     walk->stream = stream;
     walk->wait.done = on_waited;
 
+    const ApiError misspelt = misspelt_fields_check(call, &keys_schema);
     ApiError error = API_OK;
     if (!walk->stream)
         error = api_error(JSStreamNotFoundErr);
+    else if (api_failed(misspelt))
+        error = misspelt;
     else if (json_read(call->body, &keys_schema, JSON_STRICT, walk->arena, &walk->body, &why))
         error = api_error_with(api_arena(call), JSInvalidJSONErr, buf_slice(&why));
     else if ((walk->body.filter.len && !subject_is_valid(walk->body.filter)) ||

@@ -1,6 +1,7 @@
 /* Answers HW.OBJECT.GET: a range of an object. */
 #include "base/mem.h"
 #include "jetstream/call/call.h"
+#include "jetstream/call/misspelt_fields.h"
 #include "jetstream/catalog/route/call_route.h"
 #include "jetstream/catalog/route/stream_route.h"
 #include "jetstream/extension/hw_api.h"
@@ -226,9 +227,24 @@ static void send_to_leader(ApiCall *call, Slice name) {
     api_move(next, next->home->all[0]);
 }
 
+static void refuse_misspelt(ApiCall *call, Slice why) {
+    Buf headers = {0};
+    header_begin(&headers, bad_request);
+    header_append(&headers, LIT("HW-Error"), why);
+    header_end(&headers);
+    api_send(call->js->api, call->account, call->reply, buf_slice(&headers), (Slice){0});
+    buf_done(&headers);
+    api_drop(call);
+}
+
 /* The subject names the bucket; its stream may live on another worker. Without a leader a whole
  * replica answers, as it answers direct gets. */
 void api_on_hw_object_get(ApiCall *call) {
+    const ApiError misspelt = misspelt_fields_check(call, &body_schema);
+    if (api_failed(misspelt)) {
+        refuse_misspelt(call, misspelt.text);
+        return;
+    }
     Buf name = {0};
     buf_append_lit(&name, OBJECT_STREAM_PREFIX);
     buf_append(&name, call->stream);

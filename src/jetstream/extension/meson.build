@@ -16,6 +16,7 @@ world_tests += files(
   'extension_test.c',
   'limits_test.c',
   'long_answers_test.c',
+  'misspelt_test.c',
   'txn_test.c',
   'stream_extension_test.c',
 )

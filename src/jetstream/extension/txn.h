@@ -41,8 +41,11 @@ typedef struct TxnRequest {
     TxnOp *ops;
     Slice *streams; /* of each operation */
     size_t count;
+    Slice ignored; /* the answer's member that lists unknown fields; empty: there are none */
 } TxnRequest;
 MUST_CHECK bool txn_request_read(ApiCall *call, Arena *arena, TxnRequest *out_request);
+/* TxnRequest.ignored of a body, in arena. */
+Slice txn_ignored_fields(Slice body, Arena *arena);
 /* The answers; each takes call. The first has the sequence of each operation. */
 void txn_answer(ApiCall *call, const TxnRequest *request);
 void txn_refuse(ApiCall *call, size_t number, ApiError error, const uint64_t *current_seq);

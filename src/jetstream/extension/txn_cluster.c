@@ -196,11 +196,12 @@ static void refuse_for_level(ApiCall *call) {
 }
 
 bool txn_cluster_begin(ApiCall *call, const TxnRequest *request, size_t *out_unknown) {
+    const bool needs_body = call->client.len || request->ignored.len;
     TxnStep step = {.phase = PHASE_WRITE,
                     .client = {.op_count = request->count,
                                .server = call->js->options->server_name,
                                .identity = call->client,
-                               .request = call->client.len ? call->body : (Slice){0}},
+                               .request = needs_body ? call->body : (Slice){0}},
                     .chain.id = rand_u64(&call->home->rand) | 1};
     Buf operations = {0};
 

@@ -1,5 +1,7 @@
 /* Reads the request for a transaction, and answers it. */
 #include "jetstream/call/call.h"
+#include "jetstream/call/misspelt_fields.h"
+#include "jetstream/call/misspelt_headers.h"
 #include "jetstream/extension/txn.h"
 #include "proto/base64.h"
 #include "proto/bucket.h"
@@ -37,6 +39,16 @@ static const JsonField body_rows[] = {
 };
 static const JsonSchema body_schema = JSON_SCHEMA("Transaction", body_rows);
 
+Slice txn_ignored_fields(Slice body, Arena *arena) {
+    Buf member = {0};
+    buf_append_lit(&member, ",\"ignored\":[");
+    const size_t count = unknown_fields_write(&member, body, &body_schema, arena);
+    buf_append_char(&member, ']');
+    const Slice copy = count ? arena_copy(arena, buf_slice(&member)) : (Slice){0};
+    buf_done(&member);
+    return copy;
+}
+
 void txn_answer(ApiCall *call, const TxnRequest *request) {
     Buf out;
     api_begin(call, &out);
@@ -49,6 +61,7 @@ void txn_answer(ApiCall *call, const TxnRequest *request) {
         buf_append_char(&out, '}');
     }
     buf_append_char(&out, ']');
+    buf_append(&out, request->ignored);
     api_finish(call, &out);
 }
 
@@ -108,6 +121,8 @@ static const char *read_headers(Arena *arena, const OpRow *row, TxnOp *op) {
     buf_done(&block);
     PubHeaders headers;
     pub_headers_parse(op->headers, &headers);
+    if (headers.lease_bind.len && !headers.lease.len)
+        return "HW-Lease-Bind needs HW-Lease";
     return headers.batch_id.len ? "Nats-Batch-Id is not for transactions" : wrong;
 }
 
@@ -149,6 +164,9 @@ static const char *read_op(Arena *arena, const OpRow *row, TxnOp *op, Slice *out
         return "expected_seq is no sequence";
     if (is_check && !op->has_expected)
         return "check needs expected_seq";
+    for (size_t i = 0; is_check && i < row->header_count; i++)
+        if (slice_starts_with(row->headers[i].key, LIT("Nats-Expected-Last-")))
+            return "check tests only expected_seq, and no header";
     const char *wrong = read_headers(arena, row, op);
     return wrong ? wrong : read_value(arena, row, op);
 }
@@ -181,7 +199,14 @@ bool txn_request_read(ApiCall *call, Arena *arena, TxnRequest *out_request) {
             txn_refuse_invalid(call, i, wrong);
             return false;
         }
+        const Slice misspelt =
+            misspelt_header_find(op->headers, HEADERS_OF_TRANSACTION, api_arena(call));
+        if (misspelt.len) {
+            txn_refuse(call, i, api_error_with(api_arena(call), HWBadHeaderF, misspelt), NULL);
+            return false;
+        }
     }
+    request.ignored = txn_ignored_fields(call->body, arena);
     *out_request = request;
     return true;
 }

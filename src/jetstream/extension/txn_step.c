@@ -77,7 +77,8 @@ static void answer_committed(ApiCall *call, const TxnStep *step) {
     const size_t count = step->client.op_count;
     TxnRequest request = {.ops = arena_alloc(api_arena(call), count * sizeof(TxnOp)),
                           .streams = arena_alloc(api_arena(call), count * sizeof(Slice)),
-                          .count = count};
+                          .count = count,
+                          .ignored = txn_ignored_fields(step->client.request, api_arena(call))};
     Slice results = step->client.results, seqs;
     uint64_t number, seq;
 

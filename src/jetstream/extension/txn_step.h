@@ -23,9 +23,11 @@ typedef struct TxnClient {
     uint64_t op_count; /* 0: the step goes back to a question, and has no client */
     uint64_t error_code, error_http, failed_op, has_current_seq, current_seq;
     Slice error_text;
-    Slice results;           /* for each stream so far a slice, as TxnResult.seqs */
-    Slice server;            /* the name of the client's */
-    Slice identity, request; /* for the audit advisory; empty: nobody listens */
+    Slice results; /* for each stream so far a slice, as TxnResult.seqs */
+    Slice server;  /* the name of the client's */
+    /* For the audit advisory; empty: nobody listens. The request also travels if the answer has to
+     * list its unknown fields. */
+    Slice identity, request;
 } TxnClient;
 
 /* Its slices are borrowed. */

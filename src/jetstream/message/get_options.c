@@ -1,5 +1,6 @@
 #include "jetstream/message/get_options.h"
 
+#include "jetstream/call/misspelt_headers.h"
 #include "proto/headers.h"
 #include "proto/timefmt.h"
 
@@ -62,4 +63,12 @@ Status get_options_parse(Slice headers, GetOptions *out_options, Slice *out_name
         options.is_linearizable = true; /* entries under way may be as old */
     *out_options = options;
     return OK;
+}
+
+Status get_options_check(Slice headers, Arena *arena, GetOptions *out_options, Slice *out_why) {
+    const Slice misspelt = misspelt_header_find(headers, HEADERS_OF_GET, arena);
+    if (!misspelt.len)
+        return get_options_parse(headers, out_options, out_why);
+    *out_why = misspelt;
+    return ERR_SYNTAX;
 }

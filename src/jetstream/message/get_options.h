@@ -5,6 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/arena.h"
 #include "base/slice.h"
 #include "base/status.h"
 
@@ -23,6 +24,9 @@ typedef struct GetOptions {
 /* *out_options is zero where nothing is asked. ERR_SYNTAX: *out_name is the header that cannot be
  * understood, borrowed from the block. */
 MUST_CHECK Status get_options_parse(Slice headers, GetOptions *out_options, Slice *out_name);
+/* The same, and a misspelt header fails too. *out_why then also names the right one, in arena. */
+MUST_CHECK Status get_options_check(Slice headers, Arena *arena, GetOptions *out_options,
+                                    Slice *out_why);
 
 static inline bool get_options_must_wait(const GetOptions *options) {
     return options->min_seq || options->is_linearizable;

@@ -1,5 +1,6 @@
 /* Decides from the stream's state alone whether a message is stored. */
 #include "base/limits.h"
+#include "jetstream/call/misspelt_headers.h"
 #include "jetstream/stream/entry_blocks.h"
 #include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/lease_ops.h"
@@ -10,6 +11,7 @@
 #include "jetstream/stream/usage.h"
 #include "journal/store_space.h"
 #include "proto/bucket.h"
+#include "proto/headers.h"
 #include "proto/subject.h"
 #include "store/format/delete_flag.h"
 
@@ -50,8 +52,23 @@ static ApiError alone_error(Arena *texts, unsigned code) {
     return code ? api_error(code) : API_OK;
 }
 
+/* A publisher that cannot be told would lose its message, which is worse than a dropped header. The
+ * members of a batch are told by its commit. */
+static ApiError check_header_names(Arena *texts, const Message *message) {
+    Slice value;
+    if (!message->reply.len && !header_get(message->headers, LIT("Nats-Batch-Id"), &value))
+        return API_OK;
+    const Slice misspelt = misspelt_header_find(message->headers, HEADERS_OF_PUBLISH, texts);
+    return misspelt.len ? api_error_with(texts, HWBadHeaderF, misspelt) : API_OK;
+}
+
 ApiError stream_check_alone(const Stream *stream, const Message *message) {
     const unsigned code = check_alone(stream, message->subject, message->headers, message->payload);
+    if (!code && message->headers.len) {
+        const ApiError error = check_header_names(stream->group.home->turn, message);
+        if (api_failed(error))
+            return error;
+    }
     if (!code && stream_is_versioned(stream))
         return version_guard_check(stream, message);
     return alone_error(stream->group.home->turn, code);
