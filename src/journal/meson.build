@@ -17,6 +17,7 @@ journal_sources = files(
   'retire.c',
   'space_budget.c',
   'store_space.c',
+  'volume_room.c',
   'maintenance/clean_erase.c',
   'maintenance/clean_pack.c',
   'maintenance/clean_room.c',

@@ -136,6 +136,10 @@ static void write_risks(Buf *out, const Diagnosis *diagnosis) {
         json_add_bool(out, "warning", risk->kind <= RISK_LAST_WARNING);
         json_add_text(out, "cause", buf_slice(&cause));
         json_add_text(out, "remedy", slice_of_text(risk_remedy(risk->kind)));
+        if (risk->lacking_bytes) {
+            json_add_text(out, "server", risk->place);
+            json_add_u64(out, "lacking_bytes", risk->lacking_bytes);
+        }
         write_stream_set(out, &risk->streams);
         buf_append(out, risk->next ? LIT("}") : LIT("}]"));
         buf_done(&cause);

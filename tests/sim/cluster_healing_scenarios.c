@@ -108,6 +108,69 @@ static Request *evacuate(unsigned n) {
     return client_ask(a, NULL, "$JS.API.SERVER.EVACUATE", body);
 }
 
+static void lost_link_to_the_meta_leader_is_no_absence(void) {
+    unsigned leader = 0;
+
+    begin_healing(5);
+    while (!leads_catalog(leader))
+        leader++;
+    const unsigned other = leader == b ? c : b;
+    link_sim_cut(leader, other, true);
+    link_sim_cut(other, leader, true);
+    world_run(HEAL_MS + SETTLE_MS);
+    require_no_change(leader);
+    cluster_finish();
+}
+
+static void servers_that_were_down_together_keep_their_replicas(void) {
+    unsigned spare = 0;
+
+    begin_healing(5);
+    while (server_stream(spare, book->name))
+        spare++;
+    must(evacuate(0 + 1 + 2 + 3 + 4 - a - b - c - spare), "an evacuation"); /* the fifth one */
+    server_end(c, END_POWER_CUT);
+    server_end(spare, END_POWER_CUT);
+    world_run(HEAL_MS + SETTLE_MS);
+    server_start(spare);
+    world_run(HEAL_MS - FAILOVER_MS);
+    require_no_change(a);
+    world_run(SETTLE_MS);
+    require_three_copies();
+    cluster_finish();
+}
+
+static void server_whose_disk_hangs_is_healed(void) {
+    begin_healing(4);
+    world.servers[c].is_disk_stalled = true;
+    publish(a, book, 1);
+    world_run(HEAL_MS + SETTLE_MS);
+    if (assignment_on(a)->epoch == 0 || assignment_on(a)->change != CHANGE_NONE)
+        seed_fail("the replica on the hanging disk is not replaced");
+    server_end(b, END_KILL);
+    publish_within(a, book, ELECTIONS_MS);
+    cluster_finish();
+}
+
+static void healing_is_cancelled(void) {
+    begin_healing(4);
+    server_end(c, END_KILL);
+    world_run(HEAL_MS - FAILOVER_MS);
+    world.drops_stream_appends = true; /* so the move cannot end */
+    const unsigned target = await_new_replica();
+    const Request *cancel = client_ask(a, book, "$JS.API.STREAM.CANCEL_MOVE.S0", "");
+    world_run(10 * RETRY_MS);
+    world.drops_stream_appends = false;
+    must(cancel, "a cancel");
+    world_run(ELECTIONS_MS);
+    if (server_stream(target, book->name) || assignment_on(a)->change != CHANGE_NONE)
+        seed_fail("the cancelled move goes on");
+    publish(a, book, 3);
+    world_run(SETTLE_MS);
+    require_three_copies();
+    cluster_finish();
+}
+
 static void evacuation_waits_for_a_spare_server(void) {
     begin(3);
     must(evacuate(c), "an evacuation");
@@ -223,6 +286,17 @@ static void leaders_that_an_operator_has_chosen_stay(void) {
     cluster_finish();
 }
 
+static void leaders_do_not_return_to_a_far_server(void) {
+    begin_with_many_streams();
+    server_end(c, END_STOP);
+    fault_move_away(c, 60);
+    world_run(SETTLE_MS);
+    server_start(c);
+    world_run(2 * SETTLE_MS);
+    require_leads(c, 0);
+    cluster_finish();
+}
+
 static void balance_meets_restarts(void) {
     begin_with_many_streams();
     world_grow();
@@ -277,11 +351,16 @@ const ClusterScenario cluster_healing_scenarios[] = {
     SCENARIO(stream_without_majority_is_not_healed),
     SCENARIO(outage_of_the_majority_does_not_count),
     SCENARIO(target_of_a_healing_dies),
+    SCENARIO(lost_link_to_the_meta_leader_is_no_absence),
+    SCENARIO(servers_that_were_down_together_keep_their_replicas),
+    SCENARIO(server_whose_disk_hangs_is_healed),
+    SCENARIO(healing_is_cancelled),
     SCENARIO(evacuation_waits_for_a_spare_server),
     SCENARIO(new_stream_does_not_overflow_into_a_small_cluster),
     SCENARIO(read_replica_stays_until_its_successor_has_caught_up),
     SCENARIO(leaders_return_but_not_to_a_slow_disk),
     SCENARIO(leaders_that_an_operator_has_chosen_stay),
+    SCENARIO(leaders_do_not_return_to_a_far_server),
     SCENARIO(no_request_fails_while_the_leader_moves),
     SCENARIO(balance_meets_restarts),
     {"healing_meets_anything", cluster_run_with_healing},

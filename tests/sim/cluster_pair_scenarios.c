@@ -246,12 +246,20 @@ static void disk_fails_in_a_fill(void) {
     cluster_finish();
 }
 
+/* C misses so many bytes, and then needs a snapshot. A new replica would wait for room instead. */
+static void leave_c_behind(uint64_t bytes) {
+    server_end(c, END_KILL);
+    publish_bytes(book, bytes);
+    for (unsigned i = 0; i < JOURNAL_RETAINED_CHECKPOINTS + 2; i++) {
+        publish_bytes(book, 1);
+        checkpoint(a);
+    }
+}
+
 /* The snapshot that C began with has messages that are purged meanwhile. */
 static void purge_meets_a_fill_on_a_full_disk(void) {
     begin(3);
-    server_end(c, END_KILL);
-    publish_bytes(book, SMALL_DISK_BYTES * 3 / 2);
-    fault_wipe(c);
+    leave_c_behind(SMALL_DISK_BYTES * 3 / 2);
     start_on_a_small_disk(c);
     world_run(SETTLE_MS);
     if (!is_full(c) || !is_being_filled(c))
@@ -269,6 +277,8 @@ static void fill_leaves_the_last_room(void) {
     publish_bytes(book, SMALL_DISK_BYTES / 2);
     fault_wipe(c);
     start_on_a_small_disk(c);
+    for (unsigned ms = 0; ms < SETTLE_MS && !server_stream(c, book->name); ms++)
+        world_step(1); /* only a server with room gets the replica */
     const Log *log = world.servers[c].store->log;
     for (unsigned ms = 0; ms < SETTLE_MS && !is_being_filled(c); ms++) {
         machine_enter(c);

@@ -72,6 +72,13 @@ typedef struct AccountAssets {
     char name[]; /* of the account */
 } AccountAssets;
 
+/* The last move of a stream that this server has taken back as meta leader (plan/take_back.h). */
+typedef struct TakenBack {
+    uint32_t server;   /* it gets no replica of the stream until until_ns; may be 0 */
+    bool is_cancelled; /* and till then the stream gets only the replicas that it lacks */
+    uint64_t until_ns, pause_ns;
+} TakenBack;
+
 /* A stream that exists. */
 typedef struct Asset {
     Account *account; /* of worker 0; NULL: an account that is not configured now, or has no
@@ -89,6 +96,8 @@ typedef struct Asset {
     Link unsettled;                 /* in catalog->unsettled */
     uint64_t proposed_ns;           /* its next assignment is on its way since then; 0: none */
     struct ReplicaReports *reports; /* repair.c; may be NULL */
+    uint32_t spared; /* the server whose last tenth the move must leave free; 0: none */
+    TakenBack taken_back;
     /* While it is hidden (restore_report.h). */
     bool is_being_read;   /* this server takes its archive */
     ApiCall *verdict;     /* it has taken all: the call that waits; may be NULL */

@@ -107,6 +107,8 @@ jetstream_sources += files(
   'plan/placement.c',
   'plan/plan_status.c',
   'plan/planner.c',
+  'plan/server_state.c',
+  'plan/take_back.c',
   'plan/upkeep.c',
   'route/call_route.c',
   'route/catalog_hold.c',

@@ -4,8 +4,6 @@
 
 #include <stdint.h>
 
-#include "base/arith.h"
-
 /* The arrays are by Storage. */
 typedef struct ServerRoom {
     uint64_t limit[2];  /* max_file_store and max_memory_store */
@@ -15,10 +13,11 @@ typedef struct ServerRoom {
 } ServerRoom;
 
 /* How much of a limit or a volume something may fill. */
-typedef enum RoomShare { SHARE_ALL, SHARE_NINE_TENTHS } RoomShare;
+typedef enum RoomShare { ROOM_ALL, ROOM_NINE_TENTHS } RoomShare;
 
 /* By how much size must grow for so many bytes to fit into that share of it; 0: they fit. */
 static inline uint64_t room_lacking(uint64_t size, uint64_t bytes, RoomShare share) {
-    const uint64_t spare = share == SHARE_NINE_TENTHS ? bytes / 9 : 0;
-    return minus_or_zero(bytes > UINT64_MAX - spare ? UINT64_MAX : bytes + spare, size);
+    const uint64_t spare = share == ROOM_NINE_TENTHS ? bytes / 9 : 0;
+    const uint64_t needed = bytes > UINT64_MAX - spare ? UINT64_MAX : bytes + spare;
+    return needed > size ? needed - size : 0;
 }

@@ -4,9 +4,9 @@
 #include "base/mem.h"
 #include "io/atomic_count.h"
 #include "io/clock.h"
-#include "jetstream/config/server_room.h"
 #include "jetstream/consumer/consumer_set.h"
 #include "jetstream/stream/stream_parts.h"
+#include "journal/volume_room.h"
 
 enum { FILE_OVERHEAD = 22 + 8, FILE_HEADERS_OVERHEAD = 4, MEMORY_OVERHEAD = 16 };
 enum {
@@ -196,6 +196,17 @@ static uint64_t server_limit(const JetStream *js, Storage storage) {
     return (uint64_t)(max < 0 ? INT64_MAX : max);
 }
 
+ServerRoom usage_server_room(const JetStream *js) {
+    const VolumeRoom volume = journal_volume_room(js->journal);
+    ServerRoom room = {.volume_size = volume.size, .volume_used = volume.used};
+
+    for (Storage storage = 0; storage < sizeof room.limit / sizeof room.limit[0]; storage++) {
+        room.limit[storage] = server_limit(js, storage);
+        room.stored[storage] = usage_of_server(js, storage);
+    }
+    return room;
+}
+
 static bool exceeds(uint64_t bytes, uint64_t room, RoomShare share, bool did_exceed) {
     return room_lacking(did_exceed ? room - room / 10 : room, bytes, share) > 0;
 }
@@ -206,10 +217,9 @@ bool usage_lacks_room(const JetStream *js, Storage storage, bool did_lack) {
     const uint64_t unreserved = held(js, UNRESERVED, storage);
     const uint64_t stored = unreserved + held(js, RESERVED, storage);
 
-    if (reservations > max || !exceeds(unreserved, max - reservations, SHARE_ALL, did_lack))
-        return exceeds(stored, max, SHARE_ALL, did_lack);
-    return js->options->has_strict_reservations ||
-           exceeds(stored, max, SHARE_NINE_TENTHS, did_lack);
+    if (reservations > max || !exceeds(unreserved, max - reservations, ROOM_ALL, did_lack))
+        return exceeds(stored, max, ROOM_ALL, did_lack);
+    return js->options->has_strict_reservations || exceeds(stored, max, ROOM_NINE_TENTHS, did_lack);
 }
 
 static bool server_has_room(const Stream *stream) {

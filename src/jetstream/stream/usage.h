@@ -5,6 +5,7 @@
  * the next one; what is proposed here counts at once. */
 #pragma once
 
+#include "jetstream/config/server_room.h"
 #include "jetstream/message/stream_read.h"
 
 typedef struct UsageTable UsageTable;
@@ -35,6 +36,8 @@ uint64_t usage_of_account(const JetStream *js, size_t account, unsigned tier, St
 uint64_t usage_of_server(const JetStream *js, Storage storage);
 /* The part of that in streams without a reservation. */
 uint64_t usage_unreserved(const JetStream *js, Storage storage);
+/* With the volume. O(segments of the log). */
+ServerRoom usage_server_room(const JetStream *js);
 /* On worker 0: what it holds on the other servers of the cluster. */
 void usage_set_elsewhere(JetStream *js, size_t account, unsigned tier, Storage storage,
                          uint64_t bytes);

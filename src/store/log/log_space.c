@@ -37,6 +37,10 @@ uint64_t log_capacity(const Log *log) {
     return atomic_count_get(&log->capacity);
 }
 
+void log_measure_soon(Log *log) {
+    log_wake(log);
+}
+
 void log_set_size_goal(Log *log, uint64_t bytes) {
     atomic_count_set(&log->size_goal, bytes > SIZE_GOAL_MIN ? bytes : SIZE_GOAL_MIN);
 }

@@ -17,6 +17,8 @@ void log_set_limits(Log *log, const LogLimits *limits);
 /* The files of segments and spares; the same with the volume's free space. As last measured. */
 uint64_t log_file_bytes(const Log *log);
 uint64_t log_capacity(const Log *log);
+/* An idle log measures only when it is asked to. */
+void log_measure_soon(Log *log);
 
 /* log_is_failed, because a file system that copies on write had no space for an overwrite. */
 bool log_has_failed_for_space(const Log *log);

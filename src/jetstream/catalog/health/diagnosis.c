@@ -6,43 +6,12 @@
 #include "jetstream/catalog/meta/catalog_cluster.h"
 #include "jetstream/catalog/meta/meta_members.h"
 #include "jetstream/catalog/plan/plan_status.h"
+#include "jetstream/catalog/plan/server_state.h"
 
 /* Beyond so many streams with a fault or a change, it costs less to read all than to select. */
 enum { SUSPECTS_MAX = 4096 };
 
 /* ---- servers ---- */
-
-/* The meta group went on without it. It asks for a new replica of that group, or is filling one. */
-static bool is_rejoining(const MemberStatus *status) {
-    return status->seat_request || (status->seat > 1 && status->last_index == 0);
-}
-
-static Fault fault_of_member(const Catalog *catalog, const Member *member) {
-    const JetStream *js = catalog->js;
-    const RemoteServer *server = member->server;
-    Slice name = member_name(member);
-
-    if (member->store == STORE_OF_NATS_SERVER)
-        return FAULT_NOT_TAKEN_OVER;
-    if (!catalog_is_online(catalog, server->number)) {
-        bool is_replaced =
-            member->state == MEMBER_REPLACED || slice_equal(name, js->options->server_name) ||
-            (catalog->cluster && catalog_hears_other_store(catalog, name, member->store));
-        if (is_replaced)
-            return FAULT_OTHER_STORE;
-        const bool lacks_link =
-            members_is_long_gone(catalog->members, server->number, js->home->now_ns) &&
-            server_summaries_hear(catalog, server->number);
-        return lacks_link ? FAULT_NO_LINK : FAULT_OFFLINE;
-    }
-    if (member->status.is_damaged)
-        return is_rejoining(&member->status) ? FAULT_CATCHING_UP : FAULT_CORRUPT;
-    bool is_unfit = (member->unfit_reason == UNFIT_DISK &&
-                     js->home->now_ns < atomic_count_get(&server->unfit_until_ns)) ||
-                    (server->number == members_own_number(catalog->members) &&
-                     journal_health(js->journal) != OK);
-    return is_unfit ? FAULT_DISK : FAULT_NONE;
-}
 
 /* Of a member with FAULT_OTHER_STORE. A foreign store never joins. */
 static bool is_being_replaced(const Catalog *catalog, const Member *member) {
@@ -51,7 +20,7 @@ static bool is_being_replaced(const Catalog *catalog, const Member *member) {
 }
 
 /* A name is listed once, with its newest store. */
-static void list_server(const Inspection *all, const Member *member, uint32_t replicas) {
+static void list_server(const Inspection *all, const Member *member, ServerState state) {
     Diagnosis *diagnosis = all->diagnosis;
     const Holder *holder = &all->holders[member->server->number];
     const Downtime downtime = plan_downtime(all->catalog, member);
@@ -61,22 +30,23 @@ static void list_server(const Inspection *all, const Member *member, uint32_t re
     while (at < diagnosis->server_count && !slice_equal(diagnosis->servers[at].name, holder->name))
         at++;
     diagnosis->server_count += at == diagnosis->server_count;
-    diagnosis->servers[at] =
-        (ServerDiagnosis){.name = holder->name,
-                          .cluster = holder->cluster,
-                          .fault = holder->fault,
-                          .replicas = replicas,
-                          .is_evacuated = member->is_evacuated,
-                          .down_ns = downtime.ns,
-                          .is_down_longer = downtime.is_at_least,
-                          .is_dead = downtime.is_dead,
-                          .has_summary = summary->is_fresh,
-                          .identity = {arena_copy(diagnosis->arena, summary->identity.release),
-                                       arena_copy(diagnosis->arena, summary->identity.build),
-                                       arena_copy(diagnosis->arena, summary->identity.monitor_url)},
-                          .backup = arena_copy(diagnosis->arena, summary->backup),
-                          .file_bytes = summary->file_bytes,
-                          .memory_bytes = summary->memory_bytes};
+    diagnosis->servers[at] = (ServerDiagnosis){
+        .name = holder->name,
+        .cluster = holder->cluster,
+        .fault = holder->fault,
+        .replicas = catalog_load_of(all->catalog, member->server->number).replicas,
+        .is_evacuated = member->is_evacuated,
+        .down_ns = downtime.ns,
+        .is_down_longer = downtime.is_at_least,
+        .has_failed_disk = state.is_down && !downtime.ns,
+        .is_dead = state.is_dead,
+        .has_summary = summary->is_fresh,
+        .identity = {arena_copy(diagnosis->arena, summary->identity.release),
+                     arena_copy(diagnosis->arena, summary->identity.build),
+                     arena_copy(diagnosis->arena, summary->identity.monitor_url)},
+        .backup = arena_copy(diagnosis->arena, summary->backup),
+        .file_bytes = summary->file_bytes,
+        .memory_bytes = summary->memory_bytes};
 }
 
 /* Of ServerDiagnosis, ClusterDiagnosis and Awaited, which all begin with the name. */
@@ -95,17 +65,17 @@ static void inspect_servers(Inspection *all) {
         arena_alloc(diagnosis->arena, all->holder_count * sizeof *diagnosis->servers);
     for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++) {
         Holder *holder = &all->holders[member->server->number];
-        uint32_t replicas = catalog_load_of(catalog, member->server->number).replicas;
+        const ServerState state = server_state_of(catalog, member);
         holder->name = arena_copy(diagnosis->arena, member_name(member));
         if (member->recorded_cluster)
             holder->cluster = arena_copy(diagnosis->arena, member_cluster(member));
-        holder->fault = fault_of_member(catalog, member);
+        holder->fault = state.fault;
         if (holder->fault == FAULT_OTHER_STORE && is_being_replaced(catalog, member))
             diagnosis->is_replacing_store = true;
         if (catalog_is_online(catalog, member->server->number))
             holder->summary = server_summary_of(catalog, holder->name);
         if (!member_is_gone(member))
-            list_server(all, member, replicas);
+            list_server(all, member, state);
     }
     sort_array(diagnosis->servers, diagnosis->server_count, by_server);
 }

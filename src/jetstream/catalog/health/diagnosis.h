@@ -67,14 +67,16 @@ typedef enum RiskKind {
     RISK_SHARED_ZONE,
     RISK_WRONG_TAGS,
     RISK_CANNOT_MOVE, /* off a server that is evacuated or dead */
+    RISK_LACKS_ROOM,  /* a server cannot take their new replicas for that reason alone */
     RISK_KINDS,
 } RiskKind;
 
 /* Streams that work, but are less safe than their configs ask for. */
 typedef struct Risk {
     RiskKind kind;
-    Slice place;     /* a cluster, a server, or empty */
-    const char *why; /* static; may be empty */
+    Slice place;            /* a cluster, a server, or empty */
+    const char *why;        /* static; may be empty */
+    uint64_t lacking_bytes; /* RISK_LACKS_ROOM */
     StreamSet streams;
     struct Risk *next;
 } Risk;
@@ -111,8 +113,9 @@ typedef struct ServerDiagnosis {
     bool is_evacuated;
     uint64_t down_ns;    /* since this server has last heard it; 0: it is online */
     bool is_down_longer; /* perhaps: it has not been heard since this server started */
-    bool is_dead;        /* heal_after is over */
-    bool has_summary;    /* else the rest is zero */
+    bool has_failed_disk;
+    bool is_dead;     /* heal_after is over */
+    bool has_summary; /* else the rest is zero */
     ServerIdentity identity;
     Slice backup; /* as in ServerSummary */
     uint64_t file_bytes, memory_bytes;

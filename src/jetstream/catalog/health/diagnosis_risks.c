@@ -3,13 +3,16 @@
 
 #include "jetstream/catalog/health/diagnosis_private.h"
 #include "jetstream/catalog/health/diagnosis_text.h"
+#include "jetstream/catalog/placeholder.h"
 #include "jetstream/catalog/plan/plan_status.h"
+#include "jetstream/catalog/plan/server_state.h"
 
 /* Further causes of one kind are not listed. */
 enum { CAUSES_MAX = 64 };
 
-static void add_risk(Diagnosis *diagnosis, const Asset *asset, RiskKind kind, Slice place,
-                     const char *why) {
+/* NULL: it is not listed. */
+static Risk *add_risk(Diagnosis *diagnosis, const Asset *asset, RiskKind kind, Slice place,
+                      const char *why) {
     Risk **at = &diagnosis->risks;
     size_t causes = 0;
 
@@ -18,16 +21,17 @@ static void add_risk(Diagnosis *diagnosis, const Asset *asset, RiskKind kind, Sl
         if ((*at)->kind == kind && slice_equal((*at)->place, place) &&
             strcmp((*at)->why, why) == 0) {
             stream_set_add(&(*at)->streams, diagnosis->arena, asset);
-            return;
+            return *at;
         }
     }
     if (causes == CAUSES_MAX)
-        return;
+        return NULL;
     Risk *risk = arena_alloc(diagnosis->arena, sizeof *risk);
     *risk =
         (Risk){.kind = kind, .place = arena_copy(diagnosis->arena, place), .why = why, .next = *at};
     stream_set_add(&risk->streams, diagnosis->arena, asset);
     *at = risk;
+    return risk;
 }
 
 /* ---- read replicas ---- */
@@ -115,6 +119,41 @@ static void add_stuck(const Inspection *all, const Planner *planner, const Diagn
             add_risk(all->diagnosis, asset, RISK_CANNOT_MOVE, name_of(all, server), "");
 }
 
+static void add_lack(const Inspection *all, const Asset *asset, uint32_t server, const char *of,
+                     uint64_t bytes) {
+    Risk *risk =
+        bytes ? add_risk(all->diagnosis, asset, RISK_LACKS_ROOM, name_of(all, server), of) : NULL;
+
+    if (risk && bytes > risk->lacking_bytes)
+        risk->lacking_bytes = bytes;
+}
+
+static void add_awaited_room(const Inspection *all, const Planner *planner,
+                             const DiagnosisQuery *query) {
+    const Catalog *catalog = all->catalog;
+    const bool has_upkeep = planner_has_upkeep(planner);
+    Planner roomy = catalog_planner(catalog);
+    RoomLack lack;
+    uint64_t group;
+    void *value;
+
+    roomy.ignores_room = true;
+    for (size_t at = 0; map64_next(&catalog->by_group, &at, &group, &value);) {
+        const Asset *asset = value;
+        if (!(has_upkeep || link_is_listed(&asset->unsettled)) || !query_matches(query, asset) ||
+            asset_is_placeholder(catalog, asset))
+            continue;
+        const uint32_t server = plan_awaited_room(catalog, planner, &roomy, asset, &lack);
+        if (!server)
+            continue;
+        add_lack(all, asset, server, "on its volume", lack.of_volume);
+        add_lack(all, asset, server,
+                 asset->config->storage == STORAGE_FILE ? "of max_file_store"
+                                                        : "of max_memory_store",
+                 lack.of_limit);
+    }
+}
+
 void diagnosis_add_placement(const Inspection *all, const DiagnosisQuery *query) {
     const Catalog *catalog = all->catalog;
     const Planner planner = catalog_planner(catalog);
@@ -133,6 +172,7 @@ void diagnosis_add_placement(const Inspection *all, const DiagnosisQuery *query)
     for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
         if (member_is_staying(member) &&
             catalog_load_of(catalog, member->server->number).replicas &&
-            (member->is_evacuated || plan_downtime(catalog, member).is_dead))
+            (member->is_evacuated || server_state_of(catalog, member).is_dead))
             add_stuck(all, &planner, query, member->server->number);
+    add_awaited_room(all, &planner, query);
 }

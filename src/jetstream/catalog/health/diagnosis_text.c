@@ -359,7 +359,9 @@ static void write_healing(Buf *out, const Diagnosis *diagnosis, const ServerDiag
     write_shell_word(out, server->name);
     buf_append_lit(out, "` replaces its replicas without a loss, if other servers can take them");
     if (diagnosis->heal_after_ns) {
-        buf_append_lit(out, "; that begins by itself when it has been offline for ");
+        buf_printf(out, "; that begins by itself when %s for ",
+                   server->has_failed_disk ? "its disk has written nothing"
+                                           : "it has been offline");
         uptime_write(out, (int64_t)diagnosis->heal_after_ns);
     }
     buf_append_char(out, '.');
@@ -404,6 +406,9 @@ static void write_servers(Buf *out, const Diagnosis *diagnosis) {
         write_repairs(out, list,
                       !diagnosis->counts[CONDITION_OFFLINE] &&
                           !diagnosis->counts[CONDITION_NO_QUORUM]);
+        for (size_t i = 0; i < diagnosis->server_count; i++)
+            if (diagnosis->servers[i].has_failed_disk)
+                write_healing(out, diagnosis, &diagnosis->servers[i]);
         write_offline_server(out, diagnosis, list);
     }
     mem_free(list.at);

@@ -18,6 +18,10 @@ static const struct {
                          "Run `holdwater balance`."},
     [RISK_CANNOT_MOVE] = {"cannot_move", "with a replica on ", " that no other server can take",
                           "Add a server that has the room and suits the placement."},
+    [RISK_LACKS_ROOM] =
+        {"lacks_room", "waiting for room, as ", " lacks ",
+         "Add that much room, delete data, or add a server; the copies then begin by themselves. "
+         "Healing leaves a tenth of each server free, and an evacuation does not."},
 };
 
 const char *risk_name(RiskKind kind) {
@@ -29,8 +33,13 @@ const char *risk_remedy(RiskKind kind) {
 }
 
 void risk_write_cause(Buf *out, const Risk *risk) {
-    buf_printf(out, "%s%.*s%s%s", risks[risk->kind].before_place, SLICE_ARG(risk->place),
-               risks[risk->kind].before_why, risk->why);
+    enum { MIB = 1024 * 1024 };
+
+    buf_printf(out, "%s%.*s%s", risks[risk->kind].before_place, SLICE_ARG(risk->place),
+               risks[risk->kind].before_why);
+    if (risk->lacking_bytes)
+        buf_printf(out, "%llu MiB ", (unsigned long long)((risk->lacking_bytes - 1) / MIB) + 1);
+    buf_printf(out, "%s", risk->why);
 }
 
 void risk_write_line(Buf *out, const Risk *risk) {

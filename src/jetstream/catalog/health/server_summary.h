@@ -1,5 +1,6 @@
-/* ServerSummary: what each server tells the others once a second, for monitoring only. Nothing is
- * decided by it. Releases before 0.2.0 send none and ignore the message. On the catalog's worker.
+/* ServerSummary: what each server tells the others once a second, for monitoring. The planner
+ * learns from it only who is still heard, and whether a copy is complete. Releases before 0.2.0
+ * send none and ignore the message. On the catalog's worker.
  */
 #pragma once
 

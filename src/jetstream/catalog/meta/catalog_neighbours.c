@@ -13,17 +13,23 @@
 #include "jetstream/catalog/meta/membership.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/super_cluster.h"
+#include "jetstream/stream/usage.h"
 
 /* Little-endian. Behind it: the cluster's name, then count tags, each behind its length; from level
  * 2 on a MemberStatus; from level 7 on the applied index of the catalog (u64); from level 8 on
  * the number of other clusters (u32); from level 10 on a MemberDisk, and min_replicas (u8) if it is
- * set. */
+ * set; from level 12 on that byte in any case, and a ReportTail. */
 typedef struct __attribute__((packed)) ReportHead {
     uint64_t store, cluster, index_last, max_file, max_memory;
     uint32_t named;
     uint16_t tag_count;
     uint8_t has_streams;
 } ReportHead;
+
+typedef struct __attribute__((packed)) ReportTail {
+    uint64_t file_bytes, memory_bytes, volume_size, volume_used; /* as in ServerRoom */
+    uint8_t has_failed_disk;
+} ReportTail;
 
 FoundingServer neighbours_own_facts(const CatalogCluster *cluster) {
     const Catalog *catalog = cluster->catalog;
@@ -55,10 +61,6 @@ void neighbour_done(Neighbour *neighbour) {
     mem_free((char *)(uintptr_t)neighbour->facts.cluster_name.ptr);
 }
 
-static uint64_t limit_bytes(int64_t max) {
-    return max < 0 ? INT64_MAX : (uint64_t)max;
-}
-
 static void append_text(Buf *out, Slice text) {
     uint16_t len = (uint16_t)text.len;
     buf_append_bytes(out, &len, sizeof len);
@@ -69,13 +71,17 @@ void neighbours_tell_report(const CatalogCluster *cluster) {
     const Catalog *catalog = cluster->catalog;
     const JetStreamOptions *options = catalog->js->options;
     FoundingServer own = neighbours_own_facts(cluster);
+    const ServerRoom room = usage_server_room(catalog->js);
+    const ReportTail tail = {room.stored[STORAGE_FILE], room.stored[STORAGE_MEMORY],
+                             room.volume_size, room.volume_used,
+                             unfit_has_failed_disk(catalog, &cluster->disk)};
     Buf body = {0};
     ReportHead head = {
         .store = own.store,
         .cluster = own.cluster,
         .index_last = own.index_last,
-        .max_file = limit_bytes(options->max_file),
-        .max_memory = limit_bytes(options->max_memory),
+        .max_file = room.limit[STORAGE_FILE],
+        .max_memory = room.limit[STORAGE_MEMORY],
         .named = own.named,
         .tag_count = (uint16_t)options->tag_count,
         .has_streams = own.has_streams,
@@ -90,8 +96,8 @@ void neighbours_tell_report(const CatalogCluster *cluster) {
     bytes_append_u32(&body, own.other_clusters);
     const MemberDisk disk = unfit_disk_report(&cluster->disk);
     buf_append_bytes(&body, &disk, sizeof disk);
-    if (options->min_replicas)
-        buf_append_char(&body, (char)options->min_replicas);
+    buf_append_char(&body, (char)options->min_replicas);
+    buf_append_bytes(&body, &tail, sizeof tail);
     join_announce(cluster);
     cluster_history_tell(cluster->history);
     catalog->js->remote_ops->tell(catalog->js->remote_ops->cookie, (Slice){0}, CATALOG_REPORT,
@@ -105,8 +111,8 @@ void neighbours_tell_report(const CatalogCluster *cluster) {
                                .store = own.store,
                                .status = status,
                                .index_applied = catalog->group.index_applied,
-                               .max_file = head.max_file,
-                               .max_memory = head.max_memory};
+                               .has_failed_disk = tail.has_failed_disk,
+                               .room = room};
         members_report(catalog->members, &report, catalog->js->home->now_ns);
     }
     buf_done(&body);
@@ -276,6 +282,15 @@ static void read_report_tail(Slice tail, MemberReport *report, FoundingServer *f
     if (tail.len > sizeof report->disk &&
         (uint8_t)tail.ptr[sizeof report->disk] <= STREAM_REPLICAS_MAX)
         report->min_replicas = (uint8_t)tail.ptr[sizeof report->disk];
+    ReportTail last;
+    if (tail.len < sizeof report->disk + 1 + sizeof last)
+        return;
+    memcpy(&last, tail.ptr + sizeof report->disk + 1, sizeof last);
+    report->has_failed_disk = last.has_failed_disk != 0;
+    report->room = (ServerRoom){
+        .stored = {[STORAGE_FILE] = last.file_bytes, [STORAGE_MEMORY] = last.memory_bytes},
+        .volume_size = last.volume_size,
+        .volume_used = last.volume_used};
 }
 
 void neighbours_on_report(CatalogCluster *cluster, Slice name, Slice body) {
@@ -318,8 +333,8 @@ void neighbours_on_report(CatalogCluster *cluster, Slice name, Slice body) {
     report.tags = tags;
     report.tag_count = head.tag_count;
     report.index_last = head.index_last;
-    report.max_file = head.max_file;
-    report.max_memory = head.max_memory;
+    report.room.limit[STORAGE_FILE] = head.max_file;
+    report.room.limit[STORAGE_MEMORY] = head.max_memory;
     report.store = head.store;
     const Member *member = members_report(catalog->members, &report, neighbour->heard_ns);
     if (member) {

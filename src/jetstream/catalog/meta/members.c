@@ -234,8 +234,8 @@ const Member *members_report(Members *members, const MemberReport *report, uint6
     member->index_last = report->index_last;
     member->is_stopped = false;
     member->index_applied = report->index_applied;
-    member->max_file = report->max_file;
-    member->max_memory = report->max_memory;
+    member->has_failed_disk = report->has_failed_disk;
+    member->room = report->room;
     atomic_count_set(&member->server->reported_ns, now_ns);
     atomic_count_set(&member->server->is_lost, false);
     return member;

@@ -8,6 +8,7 @@
 #include "base/status.h"
 #include "jetstream/call/remote_request.h"
 #include "jetstream/config/assignment.h"
+#include "jetstream/config/server_room.h"
 #include "journal/raft/consensus.h"
 
 typedef struct Members Members;
@@ -45,10 +46,16 @@ typedef struct __attribute__((packed)) MemberDisk {
     uint8_t state;     /* DiskState */
 } MemberDisk;
 
-/* Valid until the next one is added. */
+/* The times in which a member is missed (plan/server_state.h), on this server's clock. */
+typedef struct Absence {
+    uint64_t since_ns;          /* 0: it is not missed now */
+    uint64_t last_ns, ended_ns; /* the length and the end of an earlier one */
+} Absence;
+
 /* The body of CATALOG_UNFIT, one byte. Without a body, the reason is the disk. */
 typedef enum UnfitReason { UNFIT_DISK, UNFIT_SHUTDOWN } UnfitReason;
 
+/* Valid until the next one is added. */
 typedef struct Member {
     RemoteServer *server; /* owned; outlives the membership, as workers may point to it */
     uint64_t store;
@@ -61,20 +68,22 @@ typedef struct Member {
     uint64_t seat_request;    /* the request that gave it this seat */
     uint64_t awaited_ns;      /* since when this server expects its reports; 0: not yet */
     uint64_t online_since_ns; /* its first report after it was offline */
-    uint64_t missed_ns;       /* since when it is offline while its cluster is not; or 0 */
     uint64_t rival_until_ns;  /* see meta_seat_find_rival */
     bool is_stopped;          /* its address refuses connections, so it is not merely cut off */
+    Absence absence;
     /* In a super-cluster, else NULL. It lives as long as Members. */
     const char *recorded_cluster;
 
     /* Of its last report. */
     MemberStatus status;
     MemberDisk disk;
+    bool has_failed_disk; /* or one that hangs */
+    ServerRoom room;
     char *cluster; /* owned like the tags */
     char **tags;
     Slice *tag_slices;
     size_t tag_count;
-    uint64_t max_file, max_memory, index_last;
+    uint64_t index_last;
     uint64_t index_applied; /* of its catalog; 0 below OPERATIONS_LEVEL */
     Buf usage;              /* cluster_usage.c */
 } Member;
@@ -160,9 +169,11 @@ typedef struct MemberReport {
     const Slice *tags;
     size_t tag_count;
     uint64_t index_last, index_applied; /* of its replica of the meta group */
-    uint64_t store, max_file, max_memory;
+    uint64_t store;
     MemberStatus status;
     MemberDisk disk;
+    bool has_failed_disk;
+    ServerRoom room;
     uint8_t min_replicas;
 } MemberReport;
 /* NULL: that store is no member. */

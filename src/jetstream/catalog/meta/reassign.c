@@ -145,6 +145,8 @@ void reassign(Catalog *catalog, Asset *asset, const Assignment *next) {
     catalog_count_replicas(catalog, asset, 1);
     catalog->has_changed_members = true;
     asset->proposed_ns = 0;
+    if (next->change == CHANGE_NONE)
+        asset->spared = 0;
     mem_free(asset->reports);
     asset->reports = NULL;
     if (next->origin_count == 0) {

@@ -19,6 +19,7 @@
 #include "jetstream/catalog/meta/start_wait.h"
 #include "jetstream/catalog/placeholder.h"
 #include "jetstream/catalog/plan/leader_balance.h"
+#include "jetstream/catalog/plan/take_back.h"
 #include "jetstream/catalog/plan/upkeep.h"
 #include "journal/raft/replica.h"
 
@@ -99,12 +100,13 @@ static bool visit(Reconciler *reconciler, Planner *planner, Asset *asset) {
     const bool needs_repair =
         repair_is_due(catalog, asset) || read_placement_is_due(catalog, asset);
 
-    if (needs_repair && catalog_is_leading(catalog)) {
+    if (catalog_is_leading(catalog) && (needs_repair || asset->assignment.change != CHANGE_NONE)) {
         if (!planner->servers) {
             *planner = catalog_planner(catalog);
             catalog_count_incoming(catalog, planner);
         }
-        (void)repair_placement(catalog, planner, asset);
+        if (!take_back_if_full(catalog, planner, asset) && needs_repair)
+            (void)repair_placement(catalog, planner, asset);
     }
     if (asset->assignment.change == CHANGE_NONE)
         return needs_repair;

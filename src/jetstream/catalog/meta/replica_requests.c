@@ -10,6 +10,7 @@
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/super_cluster.h"
 #include "jetstream/catalog/placeholder.h"
+#include "jetstream/catalog/plan/take_back.h"
 #include "jetstream/catalog/tombstones.h"
 #include "jetstream/config/s3_metadata.h"
 #include "jetstream/config/settings.h"
@@ -48,7 +49,7 @@ static PlacementGoal goal_to_keep(const Catalog *catalog, const Asset *asset, ui
     size_t count = assignment_wanted(&asset->assignment, wanted);
     PlacementGoal goal = {.count = (size_t)asset->config->num_replicas,
                           .avoided = avoided,
-                          .needs_room = true,
+                          .need = NEED_ROOM,
                           .keeps_all = true,
                           .cluster_of = assignment_cluster_server(&asset->assignment)};
 
@@ -59,18 +60,6 @@ static PlacementGoal goal_to_keep(const Catalog *catalog, const Asset *asset, ui
                 goal.kept[goal.kept_count++] = wanted[i];
         }
     return goal;
-}
-
-static ApiError assign(const Catalog *catalog, const Asset *asset, const StreamConfig *config,
-                       const PlacementGoal *goal, Assignment *next) {
-    uint32_t servers[STREAM_REPLICAS_MAX];
-    ApiError error = catalog_choose(catalog, asset, config, goal, servers);
-
-    if (api_failed(error))
-        return error;
-    if (!catalog_want(catalog, next, servers, goal->count))
-        return api_error(JSStreamReconfigureInProgressErr);
-    return API_OK;
 }
 
 static ApiError check_no_change(const Asset *asset) {
@@ -130,7 +119,7 @@ ApiError replicas_for_update(const Catalog *catalog, const Asset *asset, const S
     goal.may_overflow = is_move;
     if (is_move)
         keep_read_replicas(catalog, asset, &goal);
-    ApiError error = assign(catalog, asset, config, &goal, &next);
+    ApiError error = catalog_choose_next(catalog, asset, config, &goal, &next);
     if (api_failed(error) || (is_move && assignment_voters(&next) == assignment_voters(now)))
         return error; /* its servers suit */
     *out_next = next;
@@ -257,7 +246,7 @@ static ApiError plan_move(const Catalog *catalog, const Asset *asset, const Move
                                        : asset->config->placement_tags[i - request->tag_count];
     PlacementGoal goal = goal_to_keep(catalog, asset, from);
     goal.may_overflow = true;
-    return assign(catalog, asset, &config, &goal, next);
+    return catalog_choose_next(catalog, asset, &config, &goal, next);
 }
 
 void catalog_on_stream_move(ApiCall *call) {
@@ -273,27 +262,14 @@ void catalog_on_stream_move(ApiCall *call) {
 }
 
 void catalog_on_cancel_move(ApiCall *call) {
-    const Asset *asset = requested_asset(call);
+    Asset *asset = requested_asset(call);
+    StreamConfig config;
+    Assignment next;
 
     if (!asset)
         return;
-    if (!asset->origin) {
-        api_reply_error(call, api_error(JSStreamReconfigureNotInProgressErr));
-        return;
-    }
-    Assignment next = assignment_next(&asset->assignment, CHANGE_MOVE, clock_wall_ns());
-    PlacementGoal goal = {.count = next.origin_count,
-                          .kept_count = next.origin_count,
-                          .keeps_all = true,
-                          .cluster_of = next.origin[0]};
-    StreamConfig config = *asset->config; /* borrows; other updates since then stay */
-    config.num_replicas = asset->origin->num_replicas;
-    config.has_placement = asset->origin->has_placement;
-    config.placement_cluster = asset->origin->placement_cluster;
-    config.placement_tags = asset->origin->placement_tags;
-    config.placement_tag_count = asset->origin->placement_tag_count;
-    memcpy(goal.kept, next.origin, next.origin_count * sizeof *next.origin);
-    conclude(call, assign(call->js->catalog, asset, &config, &goal, &next), &next, &config);
+    const ApiError error = take_back_all(call->js->catalog, asset, &next, &config);
+    conclude(call, error, &next, asset->origin ? &config : NULL);
 }
 
 static const JsonField peer_rows[] = {JSON_ROW(MoveRequest, server, "peer", JSON_STRING)};
@@ -360,13 +336,14 @@ static void replace_peer(ApiCall *call, bool gives_up) {
         return;
     }
     PlacementGoal goal = goal_to_keep(catalog, asset, server);
-    if (!catalog_is_online(catalog, server)) /* a replica on a full server is better than none */
-        goal.needs_room = false;
+    if (gives_up && !catalog_is_online(catalog, server)) /* the stream's quorum may depend on it */
+        goal.need = NEED_NOTHING;
     const bool is_lost = has_lost_its_store(catalog, member);
     if (gives_up && !catalog_is_online(catalog, server) &&
         (assignment_voters(&asset->assignment) > 1 || is_lost))
         assignment_mark(&next, server, MARK_LEAVING | MARK_LOST | (is_lost ? MARK_ABANDONED : 0));
-    bool is_assigned = !api_failed(assign(catalog, asset, asset->config, &goal, &next));
+    bool is_assigned =
+        !api_failed(catalog_choose_next(catalog, asset, asset->config, &goal, &next));
     conclude(call, is_assigned ? API_OK : api_error(JSPeerRemapErr), &next, NULL);
 }
 

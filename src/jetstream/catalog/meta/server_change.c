@@ -5,6 +5,7 @@
 #include "jetstream/catalog/meta/meta_members.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/super_cluster.h"
+#include "jetstream/catalog/plan/take_back.h"
 
 /* Servers that a rescue leaves out may have given out group numbers. */
 enum { RESCUE_GROUP_GAP = 1 << 20 };
@@ -102,6 +103,8 @@ static void change_member(Catalog *catalog, Member *member, ServerChange change,
         break;
     case SERVER_SET_EVACUATED:
         member->is_evacuated = change.value != 0;
+        if (member->is_evacuated)
+            take_back_forget_cancels(catalog);
         log_change(catalog, member, change.value ? "evacuated" : "no longer evacuated");
         break;
     case SERVER_LEAVE:

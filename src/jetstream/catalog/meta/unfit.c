@@ -108,6 +108,10 @@ MemberDisk unfit_disk_report(const OwnDisk *disk) {
     return (MemberDisk){ms < UINT32_MAX ? (uint32_t)ms : UINT32_MAX, (uint8_t)disk->watch.state};
 }
 
+bool unfit_has_failed_disk(const Catalog *catalog, const OwnDisk *disk) {
+    return journal_health(catalog->js->journal) == ERR_IO || disk_is_hanging(&disk->watch);
+}
+
 static void list_peer_disks(const Catalog *catalog, PeerDisks *out) {
     const uint64_t now_ns = catalog->js->home->now_ns;
     const Member *member;

@@ -20,6 +20,8 @@ typedef struct OwnDisk {
 } OwnDisk;
 
 MemberDisk unfit_disk_report(const OwnDisk *disk);
+/* It writes nothing: its writes fail, or one hangs. A full disk has not failed. */
+bool unfit_has_failed_disk(const Catalog *catalog, const OwnDisk *disk);
 
 /* On a worker whose JetStream.cut_off has changed. O(streams). */
 void unfit_note_reluctance(JetStream *js);

@@ -66,7 +66,7 @@ static void write_server(Buf *out, const PlanServer *now, const PlanServer *plan
     json_add_text(out, "cluster", now->cluster);
     json_add_true_if(out, "offline", !now->is_online);
     json_add_true_if(out, "evacuated", now->use == USE_EVACUATED);
-    json_add_u64(out, "max_bytes", now->max_bytes[STORAGE_FILE]);
+    json_add_u64(out, "max_bytes", now->room.limit[STORAGE_FILE]);
     json_add_u64(out, "bytes", now->load.taken[STORAGE_FILE]);
     json_add_u64(out, "replicas", now->load.replicas);
     json_add_u64(out, "planned_bytes", planned->load.taken[STORAGE_FILE]);
@@ -231,9 +231,12 @@ static Slice advance(Catalog *catalog, Planner *planner, const AskedMove *asked,
         return LIT("moving");
     if (is_changing || !repair_may_propose(catalog, asset))
         return blocked(problem, "another change of its replicas is under way");
+    if (stream.is_paused)
+        return blocked(problem, "its move was cancelled");
     if (!planner_is_steady(planner, &stream))
         return blocked(problem, "one of its replicas is offline or missing");
-    const Obstacle obstacle = placement_obstacle(planner, &stream, (Vacancy){from->number}, to);
+    const Vacancy vacancy = {from->number, .share = move_share(MOVE_BALANCE)};
+    const Obstacle obstacle = placement_obstacle(planner, &stream, vacancy, to);
     if (obstacle)
         return blocked_by(problem, to, obstacle);
     const Move move = planner_replace(planner, &stream, MOVE_BALANCE, from->number, to->number);

@@ -6,6 +6,7 @@
 #include "jetstream/catalog/meta/read_placement.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/super_cluster.h"
+#include "jetstream/catalog/plan/server_state.h"
 
 /* A change that has lasted so long may be stuck, and no longer holds up others. */
 #define INCOMING_NS ((int64_t)600 * NS_PER_S)
@@ -84,6 +85,7 @@ static PlanServer describe_member(const Catalog *catalog, const Member *member) 
     const uint64_t now_ns = catalog->js->home->now_ns;
     const RemoteServer *server = member->server;
     const bool has_seat = member->state == MEMBER_ACTIVE || member->state == MEMBER_LEAVING;
+    const ServerState state = server_state_of(catalog, member);
 
     return (PlanServer){
         .number = server->number,
@@ -96,9 +98,12 @@ static PlanServer describe_member(const Catalog *catalog, const Member *member) 
         .tag_count = member->tag_count,
         .is_online = has_seat && remote_server_is_online(server, now_ns),
         .has_reported = has_seat && member->status.level != 0,
-        .is_unfit = now_ns < atomic_count_get(&server->unfit_until_ns),
-        .missed_ns = member->missed_ns ? now_ns - member->missed_ns : 0,
-        .max_bytes = {[STORAGE_FILE] = member->max_file, [STORAGE_MEMORY] = member->max_memory},
+        .is_unfit = state.fault == FAULT_DISK || now_ns < atomic_count_get(&server->unfit_until_ns),
+        .has_failed_disk = member->has_failed_disk,
+        .missed_ns = state.missed_ns,
+        .away_ns = member->absence.last_ns,
+        .back_ns = now_ns - member->absence.ended_ns,
+        .room = member->room,
         .load = catalog_load_of(catalog, server->number),
     };
 }
@@ -178,6 +183,10 @@ PlanStream catalog_plan_stream(const Catalog *catalog, const Planner *planner, c
     stream.is_pinned =
         !assignment_is_replicated(&asset->assignment) &&
         (stream.storage == STORAGE_MEMORY || !stream_config_can_replicate(asset->config));
+    if (catalog->js->home->now_ns < asset->taken_back.until_ns) {
+        stream.barred = asset->taken_back.server;
+        stream.is_paused = asset->taken_back.is_cancelled;
+    }
     return stream;
 }
 
@@ -191,6 +200,8 @@ bool catalog_start_move(Catalog *catalog, Planner *planner, Asset *asset, const 
                  SLICE_ARG(planner_server(planner, move->from)->name),
                  SLICE_ARG(planner_server(planner, move->to)->name),
                  move_reason_text(move->reason));
+    if (move_share(move->reason) == ROOM_NINE_TENTHS)
+        asset->spared = move->to;
     planner_note(planner, stream, &move->next);
     reassign_propose(catalog, asset, &move->next, NULL, NULL);
     return true;
@@ -249,11 +260,21 @@ ApiError catalog_choose(const Catalog *catalog, const Asset *asset, const Stream
     return choose(catalog, &planner, &stream, *goal, out_servers);
 }
 
-bool catalog_want(const Catalog *catalog, Assignment *assignment, const uint32_t *servers,
-                  size_t count) {
+static bool want(const Catalog *catalog, Assignment *assignment, const uint32_t *servers,
+                 size_t count) {
     if (members_have_clusters(catalog->members))
         assignment->cluster_of = servers[0];
     return assignment_want(assignment, servers, count);
+}
+
+ApiError catalog_choose_next(const Catalog *catalog, const Asset *asset, const StreamConfig *config,
+                             const PlacementGoal *goal, Assignment *next) {
+    uint32_t servers[STREAM_REPLICAS_MAX];
+    const ApiError error = catalog_choose(catalog, asset, config, goal, servers);
+
+    if (api_failed(error) || want(catalog, next, servers, goal->count))
+        return error;
+    return api_error(JSStreamReconfigureInProgressErr);
 }
 
 /* The first replica leads a new stream. It is on the online server with the fewest first replicas,
@@ -291,7 +312,7 @@ static void log_lack_of_room(const Planner *planner, Slice account, const Stream
         const PlanServer *server = &planner->servers[i];
         if (!server->has_reported || server->use != USE_NORMAL)
             continue;
-        lacking += server->max_bytes[config->storage] == 0 ||
+        lacking += server->room.limit[config->storage] == 0 ||
                    placement_unreserved_bytes(server, config->storage) < bytes ||
                    placement_free_bytes(server, config->storage) < restored_bytes;
         buf_printf(&free_bytes, " %.*s=%llu", SLICE_ARG(server->name),
@@ -318,7 +339,7 @@ ApiError catalog_assign(const ApiCall *call, const StreamConfig *config, uint64_
     PlacementGoal goal = {.count = min_replicas_initial_count(catalog, call->origin, config),
                           .takes_offline = true,
                           .cluster_of = call->origin,
-                          .needs_room = true};
+                          .need = NEED_LIMIT};
     const Planner planner = catalog_planner(catalog);
     PlanStream stream = describe_config(config, bytes);
     stream.lacks_account = list_lacking(catalog, &planner, account);
@@ -334,7 +355,7 @@ ApiError catalog_assign(const ApiCall *call, const StreamConfig *config, uint64_
         return error;
     }
     put_leader_first(call, &planner, config->storage, servers, goal.count);
-    (void)catalog_want(catalog, &facts->assignment, servers, goal.count);
+    (void)want(catalog, &facts->assignment, servers, goal.count);
     return API_OK;
 }
 

@@ -4,8 +4,11 @@
 #include "jetstream/call/group_view.h"
 #include "jetstream/catalog/meta/step_down.h"
 #include "jetstream/catalog/plan/catalog_assign.h"
+#include "journal/raft/replica.h"
 
 #define ROUND_PAUSE_NS ((uint64_t)3 * NS_PER_S)
+/* A round trip that is longer than those between the zones of a region. */
+#define FAR_NS ((uint64_t)5 * NS_PER_MS)
 
 enum {
     STREAMS_PER_TICK = 1024,
@@ -112,6 +115,15 @@ static bool consider_giving(const Catalog *catalog, Planner *planner, const Asse
     return true;
 }
 
+/* A leader may be where it is because its writers are, and each write would pay for the way. */
+static void mark_far_servers(const Catalog *catalog, Planner *planner) {
+    const ReplicaWire *wire = catalog->js->options->links[catalog->js->home->index].replicas;
+
+    for (size_t i = 0; i < planner->count && wire->rtt_ns; i++)
+        planner->servers[i].is_far =
+            wire->rtt_ns(wire->cookie, planner->servers[i].number) >= FAR_NS;
+}
+
 /* True: it has reached the last stream. */
 static bool walk(LeaderBalance *balance, const Catalog *catalog) {
     Planner planner = catalog_planner(catalog);
@@ -119,6 +131,7 @@ static bool walk(LeaderBalance *balance, const Catalog *catalog) {
     uint64_t group;
     void *asset;
 
+    mark_far_servers(catalog, &planner);
     for (size_t i = 0; i < planner.count && i < balance->leads.len; i++)
         planner.servers[i].leads = balance->leads.at[i];
     for (int seen = 0, given = 0; seen < STREAMS_PER_TICK && given < STEP_DOWNS_PER_TICK; seen++) {

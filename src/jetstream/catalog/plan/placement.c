@@ -2,11 +2,15 @@
 
 #include <math.h>
 
+#include "base/arith.h"
 #include "base/mem.h"
 
 /* Servers within a tenth of their limits count as equally full. Otherwise all new streams, which
  * are empty, would go to the same ones. */
-enum { SHARE_STEPS = 10, HEADROOM_DIVISOR = 10 };
+enum { SHARE_STEPS = 10 };
+/* Bytes on a volume for each byte of messages. Tiny messages need less; a higher ratio stems from
+ * the catalog and the consumers of a nearly empty server. */
+#define VOLUME_PER_BYTE_MAX 4.0
 
 /* ---- servers ---- */
 
@@ -27,6 +31,7 @@ Slice planner_cluster_of(const Planner *planner, uint32_t number) {
 void server_load_count(ServerLoad *load, const PlanStream *stream, unsigned marks, int change) {
     load->replicas += (uint32_t)change;
     load->ha_assets += stream->replicas > 1 ? (uint32_t)change : 0;
+    load->bytes[stream->storage] += (uint64_t)change * stream->bytes;
     load->reserved[stream->storage] += (uint64_t)change * stream->reserved;
     load->taken[stream->storage] += (uint64_t)change * plan_stream_size(stream);
     if (marks & MARK_LEAVING)
@@ -35,20 +40,16 @@ void server_load_count(ServerLoad *load, const PlanStream *stream, unsigned mark
     load->weight[stream->storage] += (uint64_t)change * plan_stream_weight(stream);
 }
 
-static uint64_t rest_of(uint64_t max, uint64_t used) {
-    return max > used ? max - used : 0;
-}
-
 uint64_t placement_free_bytes(const PlanServer *server, Storage storage) {
-    return rest_of(server->max_bytes[storage], server->load.taken[storage]);
+    return minus_or_zero(server->room.limit[storage], server->load.taken[storage]);
 }
 
 uint64_t placement_unreserved_bytes(const PlanServer *server, Storage storage) {
-    return rest_of(server->max_bytes[storage], server->load.reserved[storage]);
+    return minus_or_zero(server->room.limit[storage], server->load.reserved[storage]);
 }
 
 double placement_share(const PlanServer *server, Storage storage, double more) {
-    const uint64_t max = server->max_bytes[storage];
+    const uint64_t max = server->room.limit[storage];
     return ((double)server->load.weight[storage] + more) / (double)(max ? max : 1);
 }
 
@@ -135,22 +136,112 @@ Misplacement placement_judge_stream(const Planner *planner, const PlanStream *st
     return found;
 }
 
-/* ---- the rules for any replica ---- */
+/* ---- room ---- */
 
 static bool is_listed(const PlanStream *stream, const PlanServer *server) {
     return assignment_find(stream->assignment, server->number) >= 0;
 }
 
+static uint64_t sum_of(const uint64_t by_storage[2]) {
+    return by_storage[STORAGE_FILE] + by_storage[STORAGE_MEMORY];
+}
+
+/* Indexes and the heads of records add to the bytes of messages; compression and deduplication take
+ * from them. The servers that have the stream show by how much. One that is being filled shows too
+ * much, so the lowest counts. */
+static double volume_per_byte(const Planner *planner, const PlanStream *stream) {
+    double lowest = INFINITY;
+
+    for (size_t i = 0; i < stream->assignment->count; i++) {
+        const PlanServer *host =
+            planner_server(planner, replica_server(stream->assignment->replicas[i]));
+        const uint64_t stored = host ? sum_of(host->room.stored) : 0;
+        if (stored && (double)host->room.volume_used / (double)stored < lowest)
+            lowest = (double)host->room.volume_used / (double)stored;
+    }
+    return lowest == INFINITY ? 1 : lowest < VOLUME_PER_BYTE_MAX ? lowest : VOLUME_PER_BYTE_MAX;
+}
+
+/* Replicated memory streams are on the volume too. The last tenth does not rely on the stream being
+ * compressed as well as the others. */
+static uint64_t lack_of_volume(const Planner *planner, const PlanStream *stream,
+                               const PlanServer *server, RoomShare share) {
+    const ServerRoom *room = &server->room;
+
+    if (!room->volume_size || (!stream->bytes && share == ROOM_ALL))
+        return 0;
+    const uint64_t coming = minus_or_zero(sum_of(server->load.bytes), sum_of(room->stored)) +
+                            (is_listed(stream, server) ? 0 : stream->bytes);
+    const double ratio = volume_per_byte(planner, stream);
+    const double bytes = (double)room->volume_used +
+                         (double)coming * (share == ROOM_NINE_TENTHS && ratio < 1 ? 1 : ratio);
+    return room_lacking(room->volume_size, bytes < (double)INT64_MAX ? (uint64_t)bytes : INT64_MAX,
+                        share);
+}
+
+/* A server that takes the place of another one must get all that the other one had. */
+static bool may_repair_fill(const Planner *planner, const PlanStream *stream,
+                            const PlanServer *server) {
+    const Storage storage = stream->storage;
+    uint32_t voters[ASSIGNED_MAX];
+    size_t left = 0;
+
+    for (size_t i = assignment_wanted(stream->assignment, voters); i-- > 0;) {
+        const PlanServer *voter = planner_server(planner, voters[i]);
+        if (!voter || voter->use >= USE_ENDED)
+            continue;
+        if (server->load.bytes[storage] + stream->bytes <= voter->load.bytes[storage])
+            return true;
+        left++;
+    }
+    return left < 2 || !stream->bytes;
+}
+
+/* A replica that is listed there counts in the load already. */
+RoomLack placement_lack(const Planner *planner, const PlanStream *stream, const PlanServer *server,
+                        RoomNeed need) {
+    const Storage storage = stream->storage;
+    const ServerLoad *load = &server->load;
+    const uint64_t limit = server->room.limit[storage];
+    RoomShare share = need >= NEED_TENTH ? ROOM_NINE_TENTHS : ROOM_ALL;
+    uint64_t bytes = 0; /* that must fit into the limit */
+
+    if (is_listed(stream, server))
+        return (RoomLack){0};
+    if (need == NEED_REPAIR && may_repair_fill(planner, stream, server))
+        share = ROOM_ALL;
+    else if (need == NEED_REPAIR)
+        bytes = load->bytes[storage] + stream->bytes;
+    else if (need == NEED_LIMIT && stream->bytes)
+        bytes = load->taken[storage] + stream->bytes;
+    else if (need == NEED_TENTH || (need == NEED_ROOM && plan_stream_size(stream)))
+        bytes = load->taken[storage] + plan_stream_size(stream);
+    const uint64_t of_messages = room_lacking(limit, bytes, share);
+    const uint64_t of_reservations =
+        stream->reserved ? room_lacking(limit, load->reserved[storage] + stream->reserved, ROOM_ALL)
+                         : 0;
+    return (RoomLack){of_messages > of_reservations ? of_messages : of_reservations,
+                      need >= NEED_ROOM ? lack_of_volume(planner, stream, server, share) : 0};
+}
+
+RoomLack placement_excess(const Planner *planner, const PlanStream *stream,
+                          const PlanServer *server, RoomShare share) {
+    const Storage storage = stream->storage;
+    return (RoomLack){room_lacking(server->room.limit[storage], server->load.bytes[storage], share),
+                      lack_of_volume(planner, stream, server, share)};
+}
+
+static bool has_room(const Planner *planner, const PlanStream *stream, const PlanServer *server,
+                     RoomNeed need) {
+    const RoomLack lack = placement_lack(planner, stream, server, need);
+    return !lack.of_limit && !lack.of_volume;
+}
+
+/* ---- the rules for any replica ---- */
+
 static bool lacks_account(const Planner *planner, const PlanStream *stream,
                           const PlanServer *server) {
     return stream->lacks_account && stream->lacks_account[server - planner->servers];
-}
-
-static bool has_room(const PlanStream *stream, const PlanServer *server, uint64_t spare) {
-    const Storage storage = stream->storage;
-    return is_listed(stream, server) ||
-           (server->load.taken[storage] <= server->max_bytes[storage] &&
-            stream->bytes + spare <= placement_free_bytes(server, storage));
 }
 
 static Obstacle check_tags(const PlanServer *server, const Slice *tags, size_t count) {
@@ -159,14 +250,13 @@ static Obstacle check_tags(const PlanServer *server, const Slice *tags, size_t c
     return placement_has_tags(server, tags, count) ? OBSTACLE_NONE : OBSTACLE_TAGS;
 }
 
-/* A replica that is listed there counts in the load already. */
 static Obstacle check_limits(const Planner *planner, const PlanStream *stream,
-                             const PlanServer *server) {
-    if (server->max_bytes[stream->storage] == 0)
+                             const PlanServer *server, RoomNeed need) {
+    if (server->room.limit[stream->storage] == 0)
         return OBSTACLE_ROOM;
     if (is_listed(stream, server))
         return OBSTACLE_NONE;
-    if (placement_unreserved_bytes(server, stream->storage) < stream->reserved)
+    if (!planner->ignores_room && !has_room(planner, stream, server, need))
         return OBSTACLE_ROOM;
     return stream->replicas > 1 && planner->ha_assets_max > 0 &&
                    server->load.ha_assets >= planner->ha_assets_max
@@ -176,7 +266,7 @@ static Obstacle check_limits(const Planner *planner, const PlanStream *stream,
 
 /* The first value that differs decides, and the lower one is better. */
 typedef struct Rank {
-    uint64_t values[7];
+    uint64_t values[9];
 } Rank;
 
 static bool is_better(const Rank *a, const Rank *b) {
@@ -207,8 +297,11 @@ static const PlanServer *best_of(const Planner *planner, const PlanStream *strea
         const double above = share_with(stream, server) - lowest;
         const Rank rank = {{
             !server->is_online,
-            server->is_unfit || !has_room(stream, server, 0),
+            server->is_unfit || placement_lack(planner, stream, server, NEED_ROOM).of_limit ||
+                server->load.taken[stream->storage] > server->room.limit[stream->storage],
             lacks_account(planner, stream, server),
+            lack_of_volume(planner, stream, server, ROOM_ALL) > 0,
+            lack_of_volume(planner, stream, server, ROOM_NINE_TENTHS) > 0,
             above < 1 ? (uint64_t)(above * SHARE_STEPS) : SHARE_STEPS,
             is_read ? server->load.read_replicas : 0,
             server->load.replicas,
@@ -264,9 +357,9 @@ static Obstacle check_voter(Choice *choice, const PlanServer *server) {
         if (!goal->takes_offline || !server->has_reported)
             return OBSTACLE_OFFLINE;
     }
-    if (goal->needs_room && stream->bytes && !has_room(stream, server, 0))
-        return OBSTACLE_ROOM;
-    return check_limits(choice->planner, stream, server);
+    if (server->number == stream->barred)
+        return OBSTACLE_BARRED;
+    return check_limits(choice->planner, stream, server, goal->need);
 }
 
 static bool choose_in_cluster(Choice *choice, uint32_t *out) {
@@ -395,6 +488,8 @@ const char *obstacle_text(Obstacle obstacle) {
         [OBSTACLE_ZONE] = "is in the zone of another replica",
         [OBSTACLE_ACCOUNT] = "lacks the account",
         [OBSTACLE_UNFIT] = "has disk trouble or is shutting down",
+        [OBSTACLE_BARRED] = "has just had a move of this stream taken back",
+        [OBSTACLE_JUST_BACK] = "has only just come back",
     };
     return texts[obstacle];
 }
@@ -410,14 +505,22 @@ static bool is_spare(const PlanStream *stream, const PlanServer *server, bool is
                          (MARK_LEAVING | (is_read ? MARK_READ : 0));
 }
 
+/* Servers that were down together, as in one zone or rack, come back one by one. The first must not
+ * get the replicas of the others, so the time in which both were missed does not count. */
+static bool is_just_back(const Planner *planner, Vacancy vacancy, const PlanServer *server) {
+    if (!vacancy.patience_ns)
+        return false;
+    const uint64_t missed_ns = planner_server(planner, vacancy.from)->missed_ns;
+    const uint64_t before_ns = minus_or_zero(missed_ns, server->back_ns);
+    const uint64_t together_ns = server->away_ns < before_ns ? server->away_ns : before_ns;
+    return missed_ns - together_ns < vacancy.patience_ns;
+}
+
 Obstacle placement_obstacle(const Planner *planner, const PlanStream *stream, Vacancy vacancy,
                             const PlanServer *server) {
     const bool is_read = is_for_read_replica(stream, vacancy);
     const Slice cluster =
         vacancy.from ? planner_cluster_of(planner, vacancy.from) : vacancy.cluster;
-    const uint64_t headroom = vacancy.needs_headroom && !stream->reserved
-                                  ? server->max_bytes[stream->storage] / HEADROOM_DIVISOR
-                                  : 0;
 
     if (server->use >= USE_ENDED || !is_spare(stream, server, is_read) ||
         !slice_equal(planner_cluster_of(planner, server->number), cluster))
@@ -431,7 +534,7 @@ Obstacle placement_obstacle(const Planner *planner, const PlanStream *stream, Va
     if (!server->is_online)
         return OBSTACLE_OFFLINE;
     obstacle =
-        has_room(stream, server, headroom) ? check_limits(planner, stream, server) : OBSTACLE_ROOM;
+        check_limits(planner, stream, server, vacancy.share == ROOM_ALL ? NEED_ROOM : NEED_TENTH);
     if (obstacle)
         return obstacle;
     if (!is_read && shares_zone_with_voter(planner, stream, server, vacancy.from) &&
@@ -439,7 +542,11 @@ Obstacle placement_obstacle(const Planner *planner, const PlanStream *stream, Va
         return OBSTACLE_ZONE;
     if (lacks_account(planner, stream, server))
         return OBSTACLE_ACCOUNT;
-    return server->is_unfit ? OBSTACLE_UNFIT : OBSTACLE_NONE;
+    if (server->is_unfit)
+        return OBSTACLE_UNFIT;
+    if (server->number == stream->barred)
+        return OBSTACLE_BARRED;
+    return is_just_back(planner, vacancy, server) ? OBSTACLE_JUST_BACK : OBSTACLE_NONE;
 }
 
 uint32_t placement_fill(const Planner *planner, const PlanStream *stream, Vacancy vacancy) {

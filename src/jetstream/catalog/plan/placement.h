@@ -6,6 +6,7 @@
 #include "base/status.h"
 #include "jetstream/catalog/plan/server_load.h"
 #include "jetstream/config/read_replicas.h"
+#include "jetstream/config/server_room.h"
 
 typedef enum ServerUse {
     USE_NORMAL,
@@ -21,15 +22,23 @@ typedef struct PlanServer {
     const Slice *tags;
     size_t tag_count;
     bool is_online;
-    bool has_reported;     /* its tags and limits are known, also if it is offline now */
-    bool is_unfit;         /* its disk is full, slow or has failed, or it is shutting down */
-    uint64_t missed_ns;    /* how long it has been offline while its cluster was not */
-    uint64_t max_bytes[2]; /* by Storage */
+    bool has_reported; /* its tags and limits are known, also if it is offline now */
+    bool is_unfit;     /* its disk is full, slow or has failed, or it is shutting down */
+    bool has_failed_disk;
+    uint64_t missed_ns;        /* as in ServerState */
+    uint64_t away_ns, back_ns; /* the length of an earlier absence, and the time since then */
+    ServerRoom room;
     ServerLoad load;
     uint32_t incoming; /* replicas that are being copied to it */
     uint64_t incoming_bytes;
-    uint32_t leads; /* only for planner_next_leader */
+    /* Only for planner_next_leader. */
+    uint32_t leads;
+    bool is_far; /* from the leader */
 } PlanServer;
+
+static inline bool plan_server_works(const PlanServer *server) {
+    return server->is_online && !server->has_failed_disk;
+}
 
 typedef struct Planner {
     PlanServer *servers; /* former members too */
@@ -42,6 +51,7 @@ typedef struct Planner {
     uint64_t heal_after_ns;   /* 0: never */
     int64_t now_ns;           /* for Assignment.since_ns */
     size_t proposed_replicas; /* of uncommitted moves, whose old replicas are still in the loads */
+    bool ignores_room;        /* to find the moves that wait for room */
 } Planner;
 
 typedef struct PlanStream {
@@ -56,7 +66,25 @@ typedef struct PlanStream {
     const bool *lacks_account;  /* by position in Planner.servers; NULL: none does */
     bool is_led;                /* by a server that is online */
     bool is_pinned;             /* a move would slow it down for good, so a balance leaves it */
+    uint32_t barred; /* a server that gets no replica for now, as a move there was taken back */
+    bool is_paused;  /* by a cancel: it is only repaired */
 } PlanStream;
+
+/* The room that a server must have for a replica, besides that for its reservation. */
+typedef enum RoomNeed {
+    NEED_NOTHING, /* a server without room is a last resort */
+    NEED_LIMIT,   /* for a new stream, whose size on a volume is not known: room in the limit */
+    NEED_ROOM,    /* in the limit and on the volume */
+    NEED_TENTH,   /* and a tenth of each stays free */
+    /* Likewise, not counting reservations. But the volume need only have room if the server gets no
+     * fuller than another one of the stream, or if the stream has only one voter left. */
+    NEED_REPAIR,
+} RoomNeed;
+
+/* By how much a server's limit and its volume would have to grow. */
+typedef struct RoomLack {
+    uint64_t of_limit, of_volume;
+} RoomLack;
 
 typedef struct PlacementGoal {
     size_t count;
@@ -69,7 +97,7 @@ typedef struct PlacementGoal {
      * from, 0 for this one; and whether another cluster will do if that has too few servers. */
     uint32_t cluster_of;
     bool may_overflow;
-    bool needs_room; /* else a server without room for the stream's messages is a last resort */
+    RoomNeed need;
 } PlacementGoal;
 
 /* NULL: the number is unknown. */
@@ -88,6 +116,12 @@ void server_load_count(ServerLoad *load, const PlanStream *stream, unsigned mark
 /* Neither reserved nor filled. */
 uint64_t placement_free_bytes(const PlanServer *server, Storage storage);
 uint64_t placement_unreserved_bytes(const PlanServer *server, Storage storage);
+/* The test of room for any new replica. */
+RoomLack placement_lack(const Planner *planner, const PlanStream *stream, const PlanServer *server,
+                        RoomNeed need);
+/* The same during the copy, when the stream counts in the server's load. Reservations do not. */
+RoomLack placement_excess(const Planner *planner, const PlanStream *stream,
+                          const PlanServer *server, RoomShare share);
 /* The part of its limit that its weight and `more` bytes take. */
 double placement_share(const PlanServer *server, Storage storage, double more);
 /* Its tag with the prefix unique_tag. Empty: it has none, and is in nobody's way. */
@@ -113,6 +147,8 @@ typedef enum Obstacle {
     OBSTACLE_ZONE,
     OBSTACLE_ACCOUNT,
     OBSTACLE_UNFIT,
+    OBSTACLE_BARRED,
+    OBSTACLE_JUST_BACK,
 } Obstacle;
 /* Completes "the server ...". */
 const char *obstacle_text(Obstacle obstacle);
@@ -122,7 +158,8 @@ typedef struct Vacancy {
     uint32_t from;    /* the server whose replica it replaces; 0: it is a further read replica, */
     Slice cluster;    /* in this cluster */
     bool leaves_zone; /* else the zone of from will do, even if another voter is there */
-    bool needs_headroom; /* it must leave a tenth of the server free, unless it reserves its room */
+    RoomShare share;  /* of the server that it may fill */
+    uint64_t patience_ns; /* from must have been missed for so long while that server was not */
 } Vacancy;
 Obstacle placement_obstacle(const Planner *planner, const PlanStream *stream, Vacancy vacancy,
                             const PlanServer *server);

@@ -10,7 +10,7 @@
 #define SERVER(n, tags_, count, is_up, max, has)                                                   \
     {                                                                                              \
         n, .cluster = LIT("C"), .tags = (tags_), .tag_count = (count), .is_online = (is_up),       \
-           .has_reported = true, .max_bytes = {MB(max)}, .load.replicas = (has)                    \
+           .has_reported = true, .room.limit = {MB(max)}, .load.replicas = (has)                   \
     }
 
 static const Slice east[] = {LIT("az:1"), LIT("ssd")}, west[] = {LIT("az:2"), LIT("SSD")},

@@ -2,16 +2,13 @@
 
 Downtime plan_downtime(const Catalog *catalog, const Member *member) {
     const uint64_t now_ns = catalog->js->home->now_ns;
-    const uint64_t heal_after_ns = catalog->js->options->heal_after_ns;
     const uint64_t reported_ns = atomic_count_get(&member->server->reported_ns);
     const uint64_t since_ns = reported_ns ? reported_ns : member->awaited_ns;
 
     if (catalog_is_online(catalog, member->server->number))
         return (Downtime){0};
     return (Downtime){.ns = since_ns && now_ns > since_ns ? now_ns - since_ns : 1,
-                      .is_at_least = !reported_ns,
-                      .is_dead = heal_after_ns && member->missed_ns &&
-                                 now_ns - member->missed_ns >= heal_after_ns};
+                      .is_at_least = !reported_ns};
 }
 
 bool plan_move_of(const Asset *asset, uint32_t *out_from, uint32_t *out_to) {
@@ -41,8 +38,34 @@ bool plan_is_stuck(const Catalog *catalog, const Planner *planner, const Asset *
         assignment_marks(assignment, assignment_replica_on(assignment, server)) & MARK_LEAVING)
         return false;
     const PlanStream stream = catalog_plan_stream(catalog, planner, asset);
-    return !placement_fill(planner, &stream,
-                           (Vacancy){server, .needs_headroom = host->use == USE_NORMAL});
+    const MoveReason reason = host->use == USE_NORMAL ? MOVE_HEAL : MOVE_EVACUATE;
+    return !placement_fill(planner, &stream, (Vacancy){server, .share = move_share(reason)});
+}
+
+static RoomNeed need_of(const Move *move, size_t at) {
+    if (move->reason == MOVE_REPAIR && !assignment_is_read(&move->next, at))
+        return NEED_REPAIR;
+    return move_share(move->reason) == ROOM_ALL ? NEED_ROOM : NEED_TENTH;
+}
+
+uint32_t plan_awaited_room(const Catalog *catalog, const Planner *planner, Planner *roomy,
+                           const Asset *asset, RoomLack *out_lack) {
+    const PlanStream stream = catalog_plan_stream(catalog, planner, asset);
+    const Move move = planner_next_move(roomy, &stream, AIM_UPKEEP);
+
+    if (!move.reason || move.reason == MOVE_SPREAD ||
+        planner_next_move(planner, &stream, AIM_UPKEEP).reason)
+        return 0;
+    for (size_t i = asset->assignment.count; i < move.next.count; i++) {
+        const PlanServer *to = planner_server(roomy, replica_server(move.next.replicas[i]));
+        const RoomLack lack = placement_lack(roomy, &stream, to, need_of(&move, i));
+        if (!lack.of_limit && !lack.of_volume)
+            continue;
+        planner_note(roomy, &stream, &move.next);
+        *out_lack = lack;
+        return to->number;
+    }
+    return 0;
 }
 
 static const char *text_for_cluster(Obstacle obstacle) {
@@ -58,6 +81,8 @@ static const char *text_for_cluster(Obstacle obstacle) {
         return "no server there has the account";
     case OBSTACLE_UNFIT:
         return "the servers there have disk trouble";
+    case OBSTACLE_BARRED:
+        return "its last copy there was taken back";
     default:
         return "no server there is online";
     }

@@ -1,5 +1,6 @@
 #include "jetstream/catalog/plan/planner.h"
 
+#include "base/arith.h"
 #include "io/clock.h"
 
 /* Longer than a reboot takes: a new read replica gets the whole stream from another region. */
@@ -19,7 +20,7 @@ static const Move no_move;
 
 static bool is_online(const Planner *planner, uint32_t number) {
     const PlanServer *server = planner_server(planner, number);
-    return server && server->is_online;
+    return server && plan_server_works(server);
 }
 
 static bool is_in(const Planner *planner, uint32_t server, Slice cluster) {
@@ -47,9 +48,9 @@ static bool is_member(const Planner *planner, uint32_t number) {
     return server && server->use < USE_ENDED;
 }
 
-static bool is_dead(const Planner *planner, const PlanServer *server) {
-    return !server->is_online && planner->heal_after_ns &&
-           server->missed_ns >= planner->heal_after_ns;
+/* How long the server of a replica may be missed; 0: for ever. */
+static uint64_t patience_for(const Planner *planner, bool is_read) {
+    return least_nonzero(planner->heal_after_ns, is_read ? READ_ABSENCE_NS : 0);
 }
 
 static size_t count_online_voters(const Planner *planner, const Assignment *assignment) {
@@ -70,7 +71,7 @@ static bool has_majority(const Planner *planner, const PlanStream *stream) {
 }
 
 bool planner_is_steady(const Planner *planner, const PlanStream *stream) {
-    return stream->is_led && stream->assignment->change == CHANGE_NONE &&
+    return stream->is_led && !stream->is_paused && stream->assignment->change == CHANGE_NONE &&
            count_online_voters(planner, stream->assignment) == stream->replicas;
 }
 
@@ -95,7 +96,9 @@ Move planner_replace(const Planner *planner, const PlanStream *stream, MoveReaso
 /* It takes the chance to leave a zone that has two voters. */
 static Move replace_anywhere(const Planner *planner, const PlanStream *stream, MoveReason reason,
                              uint32_t from) {
-    Vacancy vacancy = {from, .leaves_zone = true, .needs_headroom = reason == MOVE_HEAL};
+    const bool is_read = assignment_only_reads_on(stream->assignment, from);
+    Vacancy vacancy = {from, .leaves_zone = true, .share = move_share(reason),
+                       .patience_ns = reason == MOVE_HEAL ? patience_for(planner, is_read) : 0};
     uint32_t to = placement_fill(planner, stream, vacancy);
 
     vacancy.leaves_zone = false;
@@ -113,7 +116,8 @@ static PlacementGoal goal_to_keep(const Planner *planner, const PlanStream *stre
     PlacementGoal goal = {.count = stream->replicas,
                           .keeps_all = true,
                           .avoided = assignment->evacuated,
-                          .cluster_of = assignment_cluster_server(assignment)};
+                          .cluster_of = assignment_cluster_server(assignment),
+                          .need = NEED_REPAIR};
 
     for (size_t i = 0; i < count; i++)
         if (wanted[i] != assignment->evacuated && is_member(planner, wanted[i]))
@@ -153,6 +157,7 @@ static Move move_into_cluster(const Planner *planner, const PlanStream *stream) 
         return no_move;
     PlacementGoal goal = goal_to_keep(planner, stream);
     goal.keeps_all = false;
+    goal.need = NEED_NOTHING; /* as for the failover that this may complete */
     for (size_t i = assignment_read_servers(assignment, servers); i-- > 0;)
         if (is_online(planner, servers[i]))
             goal.kept[goal.kept_count++] = servers[i];
@@ -248,10 +253,8 @@ static MoveReason reason_to_leave(const Planner *planner, const PlanServer *serv
         return MOVE_NONE;
     if (server->use == USE_EVACUATED)
         return MOVE_EVACUATE;
-    return is_dead(planner, server) ||
-                   (is_read && !server->is_online && server->missed_ns >= READ_ABSENCE_NS)
-               ? MOVE_HEAL
-               : MOVE_NONE;
+    const uint64_t patience_ns = patience_for(planner, is_read);
+    return patience_ns && server->missed_ns >= patience_ns ? MOVE_HEAL : MOVE_NONE;
 }
 
 /* NULL: that replica is leaving. */
@@ -267,7 +270,7 @@ static Move leave_servers(const Planner *planner, const PlanStream *stream, bool
     for (size_t i = 0; i < assignment->count; i++) {
         const PlanServer *host = host_of(planner, assignment, i);
         const bool is_read = assignment_is_read(assignment, i);
-        if (!host || host->is_online != are_online ||
+        if (!host || plan_server_works(host) != are_online ||
             (is_read && !may_change_read_replicas(planner, stream)))
             continue;
         const MoveReason reason = host->number == assignment->evacuated
@@ -321,7 +324,7 @@ static double average_share(const Planner *planner, const PlanServer *near, Stor
         if (!is_in_use(server) || !are_neighbours(planner, server, near))
             continue;
         weight += (double)server->load.weight[storage];
-        max += (double)server->max_bytes[storage];
+        max += (double)server->room.limit[storage];
     }
     return max > 0 ? weight / max : 0;
 }
@@ -365,10 +368,11 @@ static Move narrow_widest_gap(const Planner *planner, const PlanStream *stream, 
                                                        : aim == AIM_UPKEEP))
             continue;
         const double average = average_share(planner, from, stream->storage);
+        const Vacancy vacancy = {from->number, .share = move_share(MOVE_BALANCE)};
         for (const PlanServer *to = planner->servers; to < planner->servers + planner->count;
              to++) {
             const double gap = gap_to_narrow(stream, from, to, aim, average);
-            if (gap <= widest || placement_obstacle(planner, stream, (Vacancy){from->number}, to))
+            if (gap <= widest || placement_obstacle(planner, stream, vacancy, to))
                 continue;
             widest = gap;
             best_from = from->number;
@@ -398,7 +402,7 @@ Move planner_next_move(const Planner *planner, const PlanStream *stream, PlanAim
     if (aim == AIM_UPKEEP) {
         for (size_t i = 0; i < sizeof upkeep / sizeof upkeep[0] && !move.reason; i++)
             move = upkeep[i](planner, stream);
-        return move;
+        return stream->is_paused && move.reason != MOVE_REPAIR ? no_move : move;
     }
     if (!planner_is_steady(planner, stream))
         return no_move;
@@ -452,7 +456,7 @@ bool planner_has_upkeep(const Planner *planner) {
 /* ---- leaders ---- */
 
 static bool may_lead(const PlanServer *server) {
-    return server->is_online && server->use == USE_NORMAL && !server->is_unfit &&
+    return server->is_online && server->use == USE_NORMAL && !server->is_unfit && !server->is_far &&
            server->load.ha_assets > 0;
 }
 
@@ -478,6 +482,10 @@ uint32_t planner_next_leader(const Planner *planner, const Assignment *assignmen
             best = voter;
     }
     return own->leads * servers > leads && best->leads + 2 <= own->leads ? best->number : 0;
+}
+
+RoomShare move_share(MoveReason reason) {
+    return reason == MOVE_REPAIR || reason == MOVE_EVACUATE ? ROOM_ALL : ROOM_NINE_TENTHS;
 }
 
 const char *move_reason_text(MoveReason reason) {

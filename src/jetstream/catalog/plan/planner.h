@@ -14,7 +14,7 @@ typedef enum MoveReason {
     MOVE_REPAIR, /* replicas are missing or not wanted, in the wrong cluster, or on removed servers
                   */
     /* The others replace the replica on Move.from by one on Move.to. */
-    MOVE_HEAL, /* its server has been offline for too long */
+    MOVE_HEAL, /* its server has been missed for too long */
     MOVE_EVACUATE,
     MOVE_SPREAD,    /* a read replica, to a server that has far fewer */
     MOVE_PLACEMENT, /* it breaks the stream's tags, or unique_tag */
@@ -48,7 +48,8 @@ void planner_note(Planner *planner, const PlanStream *stream, const Assignment *
 
 /* It lacks a voter, or is about to, and a server can take one. */
 bool planner_can_add_voter(const Planner *planner, const PlanStream *stream);
-/* It has a leader and all its voters, no change is under way, and these are online. */
+/* It has a leader and all its voters, these are online, and no change is under way or has
+ * just been cancelled. */
 bool planner_is_steady(const Planner *planner, const PlanStream *stream);
 /* False: AIM_UPKEEP has nothing but repairs for any stream. O(servers), or their square. */
 bool planner_has_upkeep(const Planner *planner);
@@ -56,4 +57,6 @@ bool planner_has_upkeep(const Planner *planner);
 /* The voter that should lead instead of `leader`, by PlanServer.leads; 0: none. */
 uint32_t planner_next_leader(const Planner *planner, const Assignment *assignment, uint32_t leader);
 
+/* Of its new server that a replica may fill. Healing and balancing leave the last tenth. */
+RoomShare move_share(MoveReason reason);
 const char *move_reason_text(MoveReason reason);

@@ -60,7 +60,7 @@ static void add_server(Slice cluster, uint64_t max_bytes) {
                                .tag_count = 2,
                                .is_online = true,
                                .has_reported = true,
-                               .max_bytes = {max_bytes, max_bytes}};
+                               .room.limit = {max_bytes, max_bytes}};
 }
 
 static void assign(uint32_t id, const Assignment *next) {
@@ -69,7 +69,7 @@ static void assign(uint32_t id, const Assignment *next) {
 }
 
 static void add_stream(PlanStream stream) {
-    const PlacementGoal goal = {stream.replicas, .needs_room = true};
+    const PlacementGoal goal = {stream.replicas, .need = NEED_LIMIT};
     uint32_t chosen[STREAM_REPLICAS_MAX];
     Assignment first = assignments[stream_count] = (Assignment){0};
 
@@ -127,8 +127,12 @@ static void judge_replacement(const PlanStream *stream, const Move *move, Copies
     REQUIRE(stream->is_led);
     REQUIRE(assignment_changes_voters(stream->assignment) || 2 * before.online > before.voters);
     REQUIRE(to->is_online && to->use == USE_NORMAL && !to->is_unfit);
+    const uint64_t limit = to->room.limit[stream->storage];
+    const bool may_fill = move->reason == MOVE_EVACUATE;
     REQUIRE(assignment_find(stream->assignment, move->to) >= 0 ||
-            to->load.taken[stream->storage] + stream->bytes <= to->max_bytes[stream->storage]);
+            (may_fill && !plan_stream_size(stream)) ||
+            to->load.taken[stream->storage] + plan_stream_size(stream) <=
+                (may_fill ? limit : limit - limit / 10));
     REQUIRE(move->reason != MOVE_HEAL ||
             (planner.heal_after_ns && from->missed_ns >= HEAL_AFTER_NS));
     REQUIRE(move->reason != MOVE_EVACUATE || from->use == USE_EVACUATED);
@@ -278,7 +282,7 @@ static void grow_from_three(size_t count, unsigned stream_total, uint64_t (*size
     while (stream_total--)
         add_stream((PlanStream){.replicas = 3, .bytes = size()});
     while (planner.count < count)
-        add_server(east, servers[0].max_bytes[STORAGE_FILE]);
+        add_server(east, servers[0].room.limit[STORAGE_FILE]);
 }
 
 static uint64_t no_size(void) {
@@ -304,6 +308,102 @@ static void healing_leaves_a_tenth_free(void **state) {
     set_offline(&servers[0], HEAL_AFTER_NS);
     run_until_rest();
     assert_int_equal(servers[3].load.replicas, 27);
+}
+
+/* As the servers report it when all copies are complete. */
+static void measure_volumes(uint64_t size, double per_byte) {
+    for (PlanServer *server = servers; server < servers + planner.count; server++) {
+        server->room.stored[STORAGE_FILE] = server->load.bytes[STORAGE_FILE];
+        server->room.volume_used = (uint64_t)((double)server->load.bytes[STORAGE_FILE] * per_byte);
+        server->room.volume_size = size;
+    }
+}
+
+static void copies_fit_the_volume(void **state) {
+    static const struct {
+        ServerUse use; /* of the first server; USE_NORMAL: it is dead */
+        double per_byte;
+        uint32_t replicas;
+    } cases[] = {
+        {USE_NORMAL, 1, 9},     {USE_NORMAL, 2, 4},       {USE_NORMAL, 0.5, 9},
+        {USE_EVACUATED, 1, 10}, {USE_EVACUATED, 0.5, 20}, {USE_ENDED, 1, 10},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        grow_from_three(4, 30, one_gigabyte);
+        measure_volumes(GB(10), cases[i].per_byte);
+        servers[0].use = cases[i].use;
+        set_offline(&servers[0], cases[i].use == USE_NORMAL ? HEAL_AFTER_NS : 0);
+        run_until_rest();
+        assert_int_equal(servers[3].load.replicas, cases[i].replicas);
+    }
+}
+
+static void a_balance_leaves_a_tenth_of_the_volume_free(void **state) {
+    grow_from_three(4, 30, one_gigabyte);
+    measure_volumes(GB(100), 1);
+    servers[3].room.volume_size = GB(10);
+    (void)balance();
+    assert_int_equal(servers[3].load.replicas, 9);
+}
+
+static void new_streams_avoid_a_volume_that_is_nearly_full(void **state) {
+    grow_from_three(4, 1, no_size);
+    measure_volumes(GB(1), 1);
+    servers[3].room.volume_used = GB(1) - GB(1) / 20;
+    for (int i = 0; i < 4; i++)
+        add_stream((PlanStream){.replicas = 3});
+    assert_int_equal(servers[3].load.replicas, 0);
+    add_stream((PlanStream){.replicas = 4});
+    assert_int_equal(servers[3].load.replicas, 1);
+}
+
+static void healing_counts_reservations(void **state) {
+    begin();
+    while (planner.count < 4)
+        add_server(east, GB(40));
+    for (int i = 0; i < 4; i++)
+        add_stream((PlanStream){.replicas = 3, .bytes = GB(3)});
+    for (int i = 0; i < 4; i++)
+        add_stream((PlanStream){.replicas = 3, .reserved = GB(8)});
+    set_offline(&servers[3], HEAL_AFTER_NS);
+    run_until_rest();
+    for (size_t i = 0; i < 3; i++)
+        assert_int_equal(servers[i].load.taken[STORAGE_FILE], GB(36));
+}
+
+static void a_removal_fills_only_the_server_that_takes_its_place(void **state) {
+    begin();
+    while (planner.count < 4)
+        add_server(east, GB(18));
+    for (int i = 0; i < 20; i++)
+        add_stream((PlanStream){.replicas = 3, .bytes = GB(1)});
+    servers[3].use = USE_ENDED;
+    run_until_rest();
+    for (size_t i = 0; i < 3; i++)
+        assert_int_equal(servers[i].load.bytes[STORAGE_FILE], GB(16));
+    add_server(east, GB(10));
+    run_until_rest();
+    assert_int_equal(servers[4].load.bytes[STORAGE_FILE], GB(12));
+}
+
+static void the_time_in_which_both_were_down_does_not_count(void **state) {
+    grow_from_three(4, 1, no_size);
+    set_offline(&servers[0], 3 * HEAL_AFTER_NS);
+    servers[3].away_ns = 5 * HEAL_AFTER_NS;
+    servers[3].back_ns = HEAL_AFTER_NS - 1;
+    assert_int_equal(run_round(), 0);
+    servers[3].away_ns = 2 * HEAL_AFTER_NS;
+    assert_int_equal(run_round(), 1);
+}
+
+static void a_failed_disk_is_healed_and_is_no_part_of_a_majority(void **state) {
+    grow_from_three(4, 1, no_size);
+    servers[0].has_failed_disk = servers[1].has_failed_disk = true;
+    servers[0].missed_ns = HEAL_AFTER_NS;
+    assert_int_equal(run_round(), 0);
+    servers[1].has_failed_disk = false;
+    run_until_rest();
+    assert_int_equal(servers[0].load.replicas, 0);
 }
 
 static void read_replicas_spread_when_servers_arrive(void **state) {
@@ -358,6 +458,9 @@ static void leaders_even_out_among_servers_that_may_lead(void **state) {
     assert_int_equal(planner_next_leader(&planner, assignments, 2), 3);
     assert_int_equal(planner_next_leader(&planner, assignments, 3), 0);
     servers[0].is_unfit = false;
+    servers[0].is_far = servers[2].is_far = true;
+    assert_int_equal(planner_next_leader(&planner, assignments, 2), 0);
+    servers[0].is_far = servers[2].is_far = false;
     for (uint32_t from = 2, to; from <= 3; from++)
         for (; (to = planner_next_leader(&planner, assignments, from)) != 0;
              servers[to - 1].leads++)
@@ -371,6 +474,13 @@ int main(void) {
         cmocka_unit_test(no_move_does_harm_and_the_moves_end),
         cmocka_unit_test(dead_and_evacuated_servers_get_empty_a_little_at_a_time),
         cmocka_unit_test(healing_leaves_a_tenth_free),
+        cmocka_unit_test(copies_fit_the_volume),
+        cmocka_unit_test(a_balance_leaves_a_tenth_of_the_volume_free),
+        cmocka_unit_test(new_streams_avoid_a_volume_that_is_nearly_full),
+        cmocka_unit_test(healing_counts_reservations),
+        cmocka_unit_test(a_removal_fills_only_the_server_that_takes_its_place),
+        cmocka_unit_test(the_time_in_which_both_were_down_does_not_count),
+        cmocka_unit_test(a_failed_disk_is_healed_and_is_no_part_of_a_majority),
         cmocka_unit_test(read_replicas_spread_when_servers_arrive),
         cmocka_unit_test(a_balance_evens_out_and_moves_little_more_than_it_must),
         cmocka_unit_test(leaders_even_out_among_servers_that_may_lead),

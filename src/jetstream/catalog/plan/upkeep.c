@@ -1,33 +1,18 @@
 #include "jetstream/catalog/plan/upkeep.h"
 
 #include "jetstream/catalog/meta/reassign.h"
-#include "jetstream/catalog/meta/super_cluster.h"
 #include "jetstream/catalog/placeholder.h"
+#include "jetstream/catalog/plan/server_state.h"
 
 enum { STREAMS_PER_TICK = 256 };
 
-/* After an outage of a region or of the majority, the first servers that are back must not get the
- * replicas of the others. So that time does not count. */
-static bool is_missed(const Catalog *catalog, const Member *member) {
-    const bool is_offline =
-        member_is_staying(member) && !catalog_is_online(catalog, member->server->number);
-
-    return (is_offline || member->state == MEMBER_LOST) && !catalog_has_lost_quorum(catalog) &&
-           (!members_have_clusters(catalog->members) || super_cluster_is_reached(catalog, member));
-}
-
 /* False: no server can be a reason for a move. */
 static bool watch_members(const Catalog *catalog) {
-    bool has_reason = members_have_clusters(catalog->members);
-    Member *member;
+    bool has_reason = server_states_watch(catalog) || members_have_clusters(catalog->members);
+    const Member *member;
 
-    for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++) {
-        if (!is_missed(catalog, member))
-            member->missed_ns = 0;
-        else if (!member->missed_ns)
-            member->missed_ns = catalog->js->home->now_ns;
-        has_reason |= member_is_staying(member) && (member->missed_ns || member->is_evacuated);
-    }
+    for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
+        has_reason |= member_is_staying(member) && member->is_evacuated;
     return has_reason;
 }
 
