@@ -93,7 +93,7 @@ def hosts_and_regions_come_and_go_and_bad_changes_write_nothing(context):
         "--remove-host=x": "not among",
         "--remove-host=a,b,c,d,e,f": "must remain",
         "--rotate=store": "some of",
-        "--renew --days=826": "Apple",
+        "--renew --days=3651": "1 to 3650",
         "--renew --other-names=a,URI:b": "not a host name",
     }
     with Folder(context) as folder:

@@ -102,6 +102,15 @@ def init_writes_private_files_that_are_valid_anywhere(context):
 
 
 @test()
+def init_writes_certificates_that_apple_refuses_and_warns(context):
+    with Folder(context) as folder:
+        for action, days, warns in ("--hosts=a", 3650, True), ("--renew", 820, False), ("--renew", 826, True):
+            assert ("Warning: macOS" in folder.init(action, f"--days={days}")) == warns
+            for after, code in (days - 1, 0), (days + 1, 1):
+                folder.run("openssl", "x509", "-noout", "-in", "out/a/server.pem", "-checkend", str(after * 86400), code=code)
+
+
+@test()
 def the_certificate_for_an_address_names_all_hosts(context):
     """nats-py checks a server that it has learnt of by address against the host that it was given."""
     with Folder(context) as folder:

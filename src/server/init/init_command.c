@@ -211,13 +211,25 @@ static Status run(Init *init) {
     return init_folder_commit(&init->folder);
 }
 
+static void print_report(Init *init) {
+    /* Apple's limit is 825 days, and a certificate begins in the past. */
+    enum { APPLE_DAYS_MAX = 820 };
+
+    (void)fputs(buf_text(&init->report), stdout);
+    if (init->settings.days > APPLE_DAYS_MAX)
+        (void)fprintf(stderr,
+                      "Warning: macOS and iOS refuse certificates that last this long. If clients "
+                      "run there, use --renew with --days %d or less.\n",
+                      APPLE_DAYS_MAX);
+}
+
 int init_command_run(const Arguments *arguments) {
     Init init = {.arena = arena_new()};
     Status status = init_arguments_read(arguments, &init.error, &init.arguments);
     if (status == OK)
         status = run(&init);
     if (status == OK)
-        (void)fputs(buf_text(&init.report), stdout);
+        print_report(&init);
     else
         (void)fprintf(stderr, "init: %s\n", buf_text(&init.error));
     vec_done(&init.folder.files);

@@ -12,7 +12,7 @@ enum {
     HOSTS_MAX = 15,
     HOST_BYTES_MAX = 253,
     LABEL_BYTES_MAX = 63,
-    DAYS_MAX = 820, /* Apple refuses over 825 days, and a certificate begins in the past */
+    DAYS_MAX = 3650,
     REGION_HOSTS_MIN = 3,
 };
 
@@ -362,9 +362,7 @@ Status init_settings_check(const InitSettings *settings, Arena *arena, Buf *erro
         return init_fail(error, "--name takes up to %d letters, digits and inner hyphens",
                          LABEL_BYTES_MAX);
     if (settings->days < 1 || settings->days > DAYS_MAX)
-        return init_fail(
-            error, "--days must be 1 to %d: Apple's systems refuse certificates that last longer",
-            DAYS_MAX);
+        return init_fail(error, "--days must be 1 to %d", DAYS_MAX);
     if (check_regions(settings, error) != OK ||
         check_other_names(settings->other_names, arena, error) != OK ||
         check_ports(settings, error) != OK ||
