@@ -1,50 +1,71 @@
 // Sessions that the server expires after half an hour without a request.
 import { randomUUID } from "node:crypto";
-import { JetStreamApiCodes } from "@nats-io/jetstream";
+import { fileURLToPath } from "node:url";
 import { Kvm } from "@nats-io/kv";
-import { connect } from "@nats-io/transport-node";
+import { connect, replicas, retry } from "./cluster_client.mjs";
 
-const servers = (process.env.NATS_URL ?? "nats://127.0.0.1:4222").split(",");
-const replicas = Number(process.env.REPLICAS ?? 1);
-const nc = await connect({ servers });
-const sessions = await new Kvm(nc).create("example_sessions", {
-  ttl: 30 * 60_000,
-  markerTTL: 10 * 60_000, // tells watchers of expiry, and allows a TTL per key
-  replicas,
-});
+const isConflict = (error) => [10071, 10164].includes(error.code);
+
+export function openSessions(nc) {
+  const options = {
+    ttl: 30 * 60_000, // also removes the markers of logouts
+    markerTTL: 10 * 60_000, // tells watchers of expiry, and allows a TTL per key
+    allow_direct: false, // gets go to the leader, so a login is valid at once through every server
+    replicas,
+  };
+  return retry(() => new Kvm(nc).create("example_sessions", options));
+}
 
 // ttl, if given, applies until the session is first used.
-async function logIn(user, ttl) {
+export async function logIn(sessions, user, ttl) {
   const id = randomUUID();
-  await sessions.create(id, user, ttl);
+  try {
+    await retry(() => sessions.create(id, user, ttl));
+  } catch (error) {
+    // Nobody else knows the id, so a conflict means that an earlier attempt was stored.
+    if (!isConflict(error)) throw error;
+  }
   return id;
 }
 
 // Returns the session's user, or null, and restarts the half hour.
-async function authenticate(id) {
-  for (;;) {
+export async function authenticate(sessions, id) {
+  async function renew() {
     const entry = await sessions.get(id);
     if (entry?.operation !== "PUT") return null;
+    // A put could bring back a session that has just been logged out.
+    await sessions.update(id, entry.value, entry.revision);
+    return entry.string();
+  }
+
+  for (;;) {
     try {
-      // A put could bring back a session that has just been logged out.
-      await sessions.update(id, entry.value, entry.revision);
-      return entry.string();
+      return await retry(renew);
     } catch (error) {
-      if (error.code !== JetStreamApiCodes.StreamWrongLastSequence) throw error;
+      if (!isConflict(error)) throw error;
     }
   }
 }
 
-const ada = await logIn("ada");
-console.log("after login:", (await authenticate(ada)) ?? "nobody");
-await sessions.delete(ada);
-console.log("after logout:", (await authenticate(ada)) ?? "nobody");
-
-const guest = await logIn("guest", "1s");
-for await (const entry of await sessions.watch({ key: guest })) {
-  if (entry.operation !== "PUT") break;
+export function logOut(sessions, id) {
+  return retry(() => sessions.delete(id));
 }
-console.log("after expiry:", (await authenticate(guest)) ?? "nobody");
 
-await sessions.destroy();
-await nc.close();
+if (process.argv[1] === fileURLToPath(import.meta.url)) {
+  const nc = await connect();
+  const sessions = await openSessions(nc);
+
+  const ada = await logIn(sessions, "ada");
+  console.log("after login:", (await authenticate(sessions, ada)) ?? "nobody");
+  await logOut(sessions, ada);
+  console.log("after logout:", (await authenticate(sessions, ada)) ?? "nobody");
+
+  const guest = await logIn(sessions, "guest", "1s");
+  for await (const entry of await sessions.watch({ key: guest })) {
+    if (entry.operation !== "PUT") break;
+  }
+  console.log("after expiry:", (await authenticate(sessions, guest)) ?? "nobody");
+
+  await sessions.destroy();
+  await nc.close();
+}

@@ -1,53 +1,68 @@
 """Sessions that the server expires after half an hour without a request."""
 
 import asyncio
-import os
+import contextlib
 import secrets
 
-import nats
+from cluster_client import REPLICAS, connect, retry
+from nats.js import JetStreamContext
 from nats.js.errors import KeyNotFoundError, KeyWrongLastSequenceError
 from nats.js.kv import KeyValue
 
-SERVERS = os.environ.get("NATS_URL", "nats://127.0.0.1:4222").split(",")
-REPLICAS = int(os.environ.get("REPLICAS", "1"))
+
+async def open_sessions(js: JetStreamContext) -> KeyValue:
+    """Gets go to the leader, so a login is valid at once through every server."""
+    return await retry(
+        lambda: js.create_key_value(
+            bucket="example_sessions",
+            ttl=30 * 60,  # also removes the markers of logouts
+            limit_marker_ttl=10 * 60,  # tells watchers of expiry
+            replicas=REPLICAS,
+        )
+    )
 
 
 async def log_in(sessions: KeyValue, user: str, ttl: int | None = None) -> str:
     """ttl, in seconds, applies until the session is first used."""
     session = secrets.token_hex(16)
-    await sessions.create(session, user.encode(), msg_ttl=ttl)
+    # Nobody else knows the id, so a conflict means that an earlier attempt was stored.
+    with contextlib.suppress(KeyWrongLastSequenceError):
+        await retry(lambda: sessions.create(session, user.encode(), msg_ttl=ttl))
     return session
 
 
 async def authenticate(sessions: KeyValue, session: str) -> str | None:
     """Returns the session's user, and restarts the half hour."""
+
+    async def renew() -> str | None:
+        entry = await sessions.get(session)
+        if not entry.value:  # nats-py returns an expiry marker as an empty value
+            return None
+        # A put could bring back a session that has just been logged out.
+        await sessions.update(session, entry.value, last=entry.revision)
+        return entry.value.decode()
+
     while True:
         try:
-            entry = await sessions.get(session)
-            if not entry.value:  # nats-py returns an expiry marker as an empty value
-                return None
-            # A put could bring back a session that has just been logged out.
-            await sessions.update(session, entry.value, last=entry.revision)
-            return entry.value.decode()
+            return await retry(renew)
         except KeyNotFoundError:
             return None
         except KeyWrongLastSequenceError:
             continue
 
 
+async def log_out(sessions: KeyValue, session: str) -> None:
+    await retry(lambda: sessions.delete(session))
+
+
 async def main() -> None:
-    nc = await nats.connect(SERVERS)
+    nc = await connect()
     js = nc.jetstream()
-    sessions = await js.create_key_value(
-        bucket="example_sessions",
-        ttl=30 * 60,
-        limit_marker_ttl=10 * 60,  # tells watchers of expiry
-        replicas=REPLICAS,
-    )
+    sessions = await open_sessions(js)
 
     ada = await log_in(sessions, "ada")
     print("after login:", await authenticate(sessions, ada) or "nobody")
-    await sessions.delete(ada)
+    await log_out(sessions, ada)
     print("after logout:", await authenticate(sessions, ada) or "nobody")
 
     guest = await log_in(sessions, "guest", ttl=1)

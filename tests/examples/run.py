@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Runs examples/ and the code of the guides, on one server and on three. The guides also run on the
-cluster that `holdwater init` writes.
+cluster that `holdwater init` writes, and so do the recipes, with stored keys.
 
 An example must print what examples/README.md shows. A guide's blocks of one language form one
 program, which must print the text of its "prints:" comments, in order."""
@@ -11,6 +11,7 @@ import functools
 import json
 import os
 import re
+import shlex
 import subprocess
 import sys
 import tempfile
@@ -18,7 +19,8 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / "tests/lib"), str(ROOT / "tests/cluster")]
+sys.path[:0] = [str(ROOT / "tests" / name) for name in ("lib", "cluster", "examples")]
+import failover
 import runner
 from init_cluster import InitCluster
 from rig import healthy_cluster
@@ -29,6 +31,7 @@ from wire import Wire
 EXAMPLES = ROOT / "examples"
 MODULES = EXAMPLES / "javascript/node_modules"
 GUIDES = ("key-value", "objects", "streams")
+RECIPES = ("job_queue", "rate_limiter", "bounded_cache", "sessions")
 ONE, THREE, INIT = "one server", "three servers", "init's cluster"
 LANGUAGES = {
     "sh": ("guide.sh", ["bash", "-euo", "pipefail"]),
@@ -51,11 +54,16 @@ def started(binary, where, folder):
             yield list(cluster)
 
 
-def output_of(words, folder, servers, **more):
+def environment(folder, servers, **more):
     """The user's own NATS variables and contexts must not lead a program to other servers."""
     env = {name: value for name, value in os.environ.items() if not name.startswith("NATS_")}
     env.update(more, NATS_URL=",".join(server.url for server in servers), NO_COLOR="1")
     env.update(XDG_CONFIG_HOME=str(folder), PATH=f"{folder}:{env['PATH']}")
+    return env
+
+
+def output_of(words, folder, servers, **more):
+    env = environment(folder, servers, **more)
     done = subprocess.run(words, cwd=folder, env=env, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=HANG_S)
     assert done.returncode == 0, f"{words[-1]} ended with {done.returncode}:\n{done.stdout}{done.stderr}"
     return done.stdout
@@ -63,7 +71,7 @@ def output_of(words, folder, servers, **more):
 
 def topics():
     programs = {path.stem for pattern in ("javascript/*.mjs", "python/*.py") for path in EXAMPLES.glob(pattern)}
-    return sorted(programs - {"resume_upload"})  # it needs an S3 port: tests/s3/multipart_tests.py runs it
+    return sorted(programs - {"cluster_client", "resume_upload"})  # tests/s3/multipart_tests.py runs the upload
 
 
 def key_files(folder, servers):
@@ -80,17 +88,49 @@ def login_of(server):
         return json.loads(wire.request("$SYS.REQ.USER.INFO").data)["data"]["user"] or "(anonymous)"
 
 
-def example(topic, folder, servers, other_streams=0):
+def shown_output(topic):
     shown = re.search(rf"\(python/{topic}\.py\).*?```text\n(.*?)```", (EXAMPLES / "README.md").read_text(), re.S)
     assert shown, f"examples/README.md does not show the output of {topic}"
+    return shown[1]
+
+
+def example(topic, folder, servers, other_streams=0):
+    shown = shown_output(topic)
     keys = key_files(folder, servers) if topic == "feature_flags" and len(servers) > 1 and not other_streams else []
-    wanted = shown[1] if keys else shown[1].replace("by release", f"by {login_of(servers[0])}")
+    wanted = shown if keys else shown.replace("by release", f"by {login_of(servers[0])}")
     for program, path in (("node", f"javascript/{topic}.mjs"), (sys.executable, f"python/{topic}.py")):
         output = output_of([program, EXAMPLES / path, *keys], folder, servers, REPLICAS=str(len(servers)))
         assert output == wanted, f"{path} printed:\n{output}instead of:\n{wanted}"
         with Wire(servers[0].port, host=urlsplit(servers[0].url).hostname) as wire:
             names = wire.api("STREAM.NAMES")
             assert "error" not in names and names["total"] == other_streams, f"{path} left {names}"
+
+
+def key_for(topic, folder, servers):
+    """The variables of a program whose key has the README's grants for that recipe, or for all."""
+    rows = re.findall(r"(?m)^\| \[(.*?)\].* \| `(--.*)` \|$", (EXAMPLES / "README.md").read_text())
+    grants = " ".join(flags for name, flags in rows if topic in (None, name.lower().replace(" ", "_")))
+    operator = folder / "cluster/operator"
+    until_level(servers[0], 11)
+    command = [servers[0].binary, "key", "create", "recipes", *shlex.split(grants)]
+    printed = output_of(["bash", "-ec", '. "$0"; exec "$@"', operator / "env.sh", *command], folder, servers)
+    return dict(line.split("=", 1) for line in printed.split()) | {"NATS_CA": str(operator / "ca.pem"), "REPLICAS": "3"}
+
+
+def assert_nothing_was_refused(servers):
+    assert [line for server in servers for line in server.log_text().splitlines() if "key recipes lacks" in line] == []
+
+
+def recipe(topic, folder, servers):
+    key = key_for(topic, folder, servers)
+    for program, path in (("node", f"javascript/{topic}.mjs"), (sys.executable, f"python/{topic}.py")):
+        assert output_of([program, EXAMPLES / path], folder, servers, **key) == shown_output(topic)
+    assert_nothing_was_refused(servers)
+
+
+def failovers(language, folder, servers):
+    failover.run(language, folder, servers, environment(folder, servers, **key_for(None, folder, servers)))
+    assert_nothing_was_refused(servers)
 
 
 def as_operator(language, code, words, operator):
@@ -126,6 +166,7 @@ def run_one(options, test, topic, where):
         folder = Path(name)
         (folder / "node_modules").symlink_to(MODULES)
         (folder / "nats").symlink_to(options.cli.resolve())
+        (folder / "holdwater").symlink_to(options.binary)
         test(topic, folder, servers)
 
 
@@ -134,7 +175,12 @@ def main():
     parser.add_argument("--binary", required=True, type=os.path.abspath)
     parser.add_argument("--cli", type=Path, default=ROOT / ".deps/nats", help="the nats tool")
     options = runner.parse(parser, jobs=4)
-    for test, names, places in ((example, topics(), (ONE, THREE)), (guide, GUIDES, (ONE, THREE, INIT))):
+    for test, names, places in (
+        (failovers, failover.WORKLOADS, (INIT,)),
+        (example, topics(), (ONE, THREE)),
+        (recipe, RECIPES, (INIT,)),
+        (guide, GUIDES, (ONE, THREE, INIT)),
+    ):
         for topic in names:
             for where in places:
                 runner.add(f"{test.__name__} {topic} on {where}", functools.partial(run_one, test=test, topic=topic, where=where), topic)
