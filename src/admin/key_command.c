@@ -208,7 +208,9 @@ static void print_created(json_t *key) {
     (void)fprintf(stderr, "Created key %s in account %s. Its secret is shown only now.\n",
                   text_of(key, "name"), text_of(key, "account"));
     if (!is_login(key))
-        (void)fputs("It works only for S3, as the cluster is below level 11.\n", stderr);
+        (void)fputs(
+            "It works only for S3, as the cluster is below level 11 or its name is taken.\n",
+            stderr);
     print_secret(key);
 }
 

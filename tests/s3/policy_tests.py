@@ -200,6 +200,9 @@ def sources_links_prefixes_and_keys_are_judged_by_themselves(context):
         web = key(servers[0], "create web --bucket elsewhere:r")
         login = {"key": web["access_key"], "secret": web["secret_key"]}
         assert [ask(servers, f"/b12/{name}", **login) for name in ("pub/a", "secret")] == [200, DENIED]
+        namesake = key(servers[0], "create ann --bucket elsewhere:r")
+        assert ["the name of a user" in str(one["warnings"]) for one in (web, namesake)] == [False, True] and not namesake.get("login")
+        assert ask(servers, "/b12/pub/a", key=namesake["access_key"], secret=namesake["secret_key"]) == DENIED
 
 
 @test(servers=(1,))

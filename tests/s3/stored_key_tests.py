@@ -168,7 +168,7 @@ def key_requests_are_checked_repeatable_and_paged(context):
             "create x --bucket b:r --account SYS": 'no account "SYS" with JetStream',
             "create x/y --bucket b:r --account A": "the name of a key",
             "create x": "needs a bucket",
-            f"create {USER} --bucket b:r --account A": "the name of a user",
+            f"create {USER} --kv b:r --account A": "the name of a user",
             "create x --kv a.b:r": "does not name one bucket",
             "create x --kv b:ra": "needs the access",
             "create x --stream KV_b:r": "use --kv",

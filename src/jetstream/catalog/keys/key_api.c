@@ -258,9 +258,7 @@ static bool check_name(Slice name, Buf *why) {
 
 /* Policies and histories know a login only by its name. */
 static bool check_name_is_free(const JetStream *js, Slice name, Buf *why) {
-    const KeyUsers *users = js->options->key_users;
-
-    if (nkey_is_public(name, NKEY_USER) || (users && users->has_login(js->home, name)))
+    if (nkey_is_public(name, NKEY_USER) || key_users_have(js, name))
         buf_printf(why, "\"%.*s\" is the name of a user or of a configured key: choose another",
                    SLICE_ARG(name));
     return why->len == 0;
@@ -344,13 +342,18 @@ static void propose_key(ApiCall *call, const KeyRequest *request) {
                        .account = request->account,
                        .recipient = request->xkey,
                        .created_ns = jetstream_now_ns(call->js)};
-    if (check_name(draft.name, &why) && check_name_is_free(call->js, draft.name, &why) &&
+    /* Release 0.3 gave the names of users to keys for S3. Such a key does not become a login. */
+    const bool is_only_for_s3 = count_grants(request) == 0 && key_users_have(call->js, draft.name);
+    if (check_name(draft.name, &why) &&
+        (is_only_for_s3 || check_name_is_free(call->js, draft.name, &why)) &&
         choose_account(call->js, &draft.account, &why) && set_grants(call, request, &draft, &why) &&
         set_expiry(draft.created_ns, request->ttl_ns, &draft.expires_ns, &why) &&
-        check_recipient(&draft, &why))
+        check_recipient(&draft, &why)) {
+        draft.is_login = draft.is_login && !is_only_for_s3;
         catalog_propose_key(call->js->catalog, &draft, call);
-    else
+    } else {
         refuse(call, HWKeyInvalidErr, &why);
+    }
 }
 
 void key_api_on_create(ApiCall *call) {

@@ -14,6 +14,11 @@ struct KeyCounts {
     Map by_name; /* -> Count, owned */
 };
 
+bool key_users_have(const JetStream *js, Slice name) {
+    const KeyUsers *users = js->options->key_users;
+    return users && users->has_login(js->home, name);
+}
+
 void key_counts_add(KeyCounts *counts, Slice name, uint64_t connections, uint64_t with_old_secret) {
     Count *count = map_get(&counts->by_name, name);
 

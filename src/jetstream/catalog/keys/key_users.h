@@ -13,6 +13,9 @@ typedef struct KeyUsers {
     void (*count)(const Worker *here, KeyCounts *counts);
 } KeyUsers;
 
+/* Asks has_login, if the server has listeners. */
+bool key_users_have(const JetStream *js, Slice name);
+
 /* with_old_secret: how many of these connections. Names of other logins are left out later. */
 void key_counts_add(KeyCounts *counts, Slice name, uint64_t connections, uint64_t with_old_secret);
 

@@ -2,6 +2,7 @@
 
 #include "base/limits.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/keys/key_users.h"
 #include "jetstream/catalog/keys/s3_ports.h"
 #include "proto/bucket.h"
 #include "proto/grants/bucket_grants.h"
@@ -85,6 +86,11 @@ void key_warnings_write(const Catalog *catalog, const StoredKey *granted, Buf *o
     Buf lines = {0};
 
     if (granted) {
+        if (key_users_have(catalog->js, granted->name))
+            buf_append_lit(&lines,
+                           "The key has the name of a user or of a configured key. A policy "
+                           "must name it by its access key id, and authors and logs do not "
+                           "tell the two apart.\n");
         write_missing(catalog, granted, &lines);
         write_unpublishable(catalog, granted, &lines);
     }
