@@ -6,7 +6,9 @@
   ./check STEP ...        only these; "asan" includes "asan-sim" and "asan-servers", and so on
   ./check --changed       what can have broken since the upstream branch, or else by the last commit
   ./check --suites        --all, with the client projects' whole suites instead of an eighth, all
-                          tests under ASan instead of a quarter, TSan, and more seeds and lives
+                          tests under ASan instead of a quarter, TSan, more seeds and lives, promise
+  ./check promise         the black-box, cluster and S3 tests of the last release, or of PROMISE_OF,
+                          on today's server. tests/upgrade/corrections.toml lists what may fail
   ./check genuine         the cluster tests on nats-server; --all and --changed run the changed ones
   ./check search          fresh seeds of the cluster simulation, on all cores, for SEARCH_SECONDS
                           (600) or until SEARCH_SEEDS have run. --all has sim-search instead: 600
@@ -104,7 +106,8 @@ def choose(context: Context, words: list[str]) -> list[str]:
 
 def main() -> int:
     words = sys.argv[1:]
-    unknown = [w for w in words if w not in STEPS and w not in ("--all", "--changed", "--suites")]
+    groups = {name.partition("-")[0] for name in STEPS}
+    unknown = [w for w in words if w not in (*STEPS, *groups, "--all", "--changed", "--suites")]
     if unknown:
         print((__doc__ or "").format(basic=" ".join(BASIC), steps=" ".join(STEPS)))
         if unknown[0] not in ("-h", "--help"):

@@ -18,7 +18,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(ROOT / "tests/lib"), str(ROOT / "tools")]
 import runner
-from checking import changes, command, kinds, steps
+from checking import changes, command, kinds, promise, steps
 from checking.build import EarlierBuild, Release, builds, llvm
 from checking.tally import Tally
 
@@ -50,6 +50,12 @@ def planted(_):
 runner.add("planted", planted)
 runner.add("sound", lambda _: None)
 sys.exit(runner.run(runner.parse(argparse.ArgumentParser(), jobs=1)))
+"""
+CORRECTION = """
+[[correction]]
+releases = ["0.0.0"]
+why = "It was wrong"
+s3.{name} = "{text}"
 """
 # It takes a valid HPUB, which the corpus has, and a longer subject, which it has not.
 FAULTY_PARSER = """
@@ -198,6 +204,22 @@ def the_summary_names_the_exception_though_logs_follow_it(options, folder):
 @test
 def a_skip_that_is_not_listed_fails(options, folder):
     assert_fails(verdict_of_test(options, folder, "raise runner.Skip('no tool')"), "not listed")
+
+
+@test
+def only_the_listed_failure_of_an_earlier_release_s_test_is_excused(options, folder):
+    def ending(name, text):
+        (folder / "run.py.ran").unlink(missing_ok=True)
+        (folder / "list.toml").write_text(CORRECTION.format(name=name, text=text))
+        known = promise.known_failures(Release("0.0.0", "", 1), "s3", folder / "list.toml")
+        return verdict(folder, lambda context: kinds.runner(context, "step", [sys.executable, str(folder / "run.py")], known=known))
+
+    write_program(options, folder / "run.py", ONE_TEST.format(body="raise ValueError('the old result')"))
+    code, output = ending("planted", "the old result")
+    assert code == 0 and "skipped step: planted: It was wrong" in output, output
+    assert_fails(ending("planted", "another result"), "the old result")
+    assert_fails(ending("sound", "the old result"), "the old result")
+    assert "there is no such test" in ending("misspelt", "the old result")[1]
 
 
 @test

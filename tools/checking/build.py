@@ -9,7 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from checking.command import NICE_BUILD, ROOT, run, say
+from checking.command import NICE_BUILD, ROOT, Done, run, say
 from checking.tally import Tally
 
 SANITIZE = {
@@ -40,6 +40,18 @@ RELEASES = (
     Release("0.3.0", "527cd0160c2b9e9040d48932de987ab71125639d", 10),
     Release("0.4.0", "0b2c95ecfb4a6f04cbbe3f92db1491f0df80c781", 11),
 )
+
+
+def is_in_history(release: Release) -> bool:
+    return run(["git", "cat-file", "-e", release.commit]).code == 0
+
+
+def unpack(release: Release, folder: Path) -> Done:
+    """Its files, from the git history."""
+    folder.mkdir(parents=True, exist_ok=True)
+    with tempfile.NamedTemporaryFile(suffix=".tar") as tar:
+        packed = run(["git", "archive", "-o", tar.name, release.commit])
+        return packed if packed.code else run(["tar", "-xf", tar.name, "-C", str(folder)])
 
 
 def llvm(tool: str) -> str:
@@ -133,7 +145,7 @@ class EarlierBuild(Build):
     """A released server, from the git history. The user's cache folder keeps its programs."""
 
     def __init__(self, tally: Tally, release: Release) -> None:
-        self._commit = release.commit
+        self._release = release
         self._sources = ROOT / f"build-{release.name}"
         self._kept = CACHE / "releases" / release.commit[:8] / "holdwater"
         cheapest = ("--buildtype=plain", "-Dc_args=-w", "-Dwerror=false")
@@ -143,7 +155,7 @@ class EarlierBuild(Build):
         )
 
     def is_possible(self) -> bool:
-        return self._is_kept() or run(["git", "cat-file", "-e", self._commit]).code == 0
+        return self._is_kept() or is_in_history(self._release)
 
     def server(self) -> str | None:
         return str(self._kept) if self._is_kept() or self.make(SERVER) else None
@@ -164,12 +176,10 @@ class EarlierBuild(Build):
         return True
 
     def _unpack(self) -> bool:
-        self._sources.mkdir(exist_ok=True)
-        with tempfile.NamedTemporaryFile(suffix=".tar") as tar:
-            pack = ["git", "archive", "-o", tar.name, self._commit]
-            unpack = ["tar", "-xf", tar.name, "-C", str(self._sources)]
-            if not (self._run("git archive", pack) and self._run("tar", unpack)):
-                return False
+        done = unpack(self._release, self._sources)
+        if done.code:
+            self.tally.fail(self.name, "unpack", done.output)
+            return False
         # With their own scripts, releases may take each other's engine from cargo's shared folder.
         script = "src/consensus/build.sh"
         if (self._sources / script).exists():

@@ -31,6 +31,13 @@ class Context:
     parts: dict[str, list[str]] = field(default_factory=dict)  # by step: files of tests that count
 
 
+@dataclass(frozen=True)
+class KnownFailure:
+    name: str  # of the test
+    text: str  # a part of its report, so that another failure of the test still counts
+    why: str
+
+
 def command(
     context: Context,
     step: str,
@@ -75,16 +82,28 @@ def _results(words: Sequence[str], env: Mapping[str, str]) -> tuple[Done, list[d
         return done, [json.loads(line) for line in file]
 
 
-def runner(context: Context, step: str, words: Sequence[str], env: Mapping[str, str] = {}) -> None:
+def runner(
+    context: Context,
+    step: str,
+    words: Sequence[str],
+    env: Mapping[str, str] = {},
+    known: Sequence[KnownFailure] = (),
+) -> None:
     """One of tests/ that keeps what became of each test (tests/lib/results.py)."""
     tally = context.tally
     words = [*words, *(f"--file={part}" for part in context.parts.get(step, []))]
     env = {**env, "FIRST_WORDS": " ".join(context.first_words)}
 
+    def reason_for(result: dict[str, str]) -> str | None:
+        listed = (one for one in known if one.name == result["name"])
+        return next((one.why for one in listed if one.text in result["text"]), None)
+
     def repeat(name: str) -> bool:
         same = [word for word in words if not word.startswith("--only=")]
         again, results = _results([*same, "--only", name], env)
         has_passed = again.code == 0 and {result["outcome"] for result in results} == {"passed"}
+        if len(results) == 1 and reason_for(results[0]):
+            return True
         if not has_passed:
             tally.show(f"{step}: {name}", "".join(one["text"] for one in results) or again.output)
         return has_passed
@@ -100,6 +119,9 @@ def runner(context: Context, step: str, words: Sequence[str], env: Mapping[str, 
             tally.count_repeated(step, name)
         elif outcome == "skipped":
             tally.skip(step, name, text)
+        elif why := reason_for(result):
+            has_failure = True
+            tally.excuse(step, name, why)
         else:
             has_failure = True
             may_repeat = outcome == "timeout" or step in OUTSIDE_SUITES
@@ -107,6 +129,9 @@ def runner(context: Context, step: str, words: Sequence[str], env: Mapping[str, 
     # A repeat that passes must not hide the tests that a broken runner never reached.
     if not results or (done.code and not (has_failure and TOTALS.match(done.tail(1)))):
         tally.fail(step, "the run", done.output)
+    elif step not in context.parts:
+        for name in sorted({one.name for one in known} - {result["name"] for result in results}):
+            tally.fail(step, name, "it is listed as a known failure, but there is no such test")
     say(*(f"   {step}, {line}" for line in re.findall(r"^slowest: .*", done.output, re.M)))
 
 

@@ -14,7 +14,8 @@ from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from checking.build import LAYER, RELEASES, SANITIZE, Build, Release, llvm
+from checking import promise
+from checking.build import LAYER, RELEASES, SANITIZE, Build, Release, is_in_history, llvm
 from checking.command import DEPS, PYTHON, ROOT, CpuBudget, say
 from checking.kinds import JOBS, Context, command, commands, meson, rounds, runner
 
@@ -352,6 +353,30 @@ def rolling(context: Context) -> None:
         _server_step(context, "rolling", "tests/upgrade/rolling.py", *words, "--binary")
 
 
+def _promise(context: Context, suite: str, *words: str) -> None:
+    """That suite as an earlier release had it. It is given today's binary last."""
+    step, release = f"promise-{suite}", promise.chosen_release()
+    if not is_in_history(release):
+        context.tally.skip(step, f"release {release.name}", "not in the git history")
+        return
+    binary = _server(context, suite)
+    if binary and (tree := promise.check_out(context, step, release)):
+        program = [PYTHON, str(tree / f"tests/{suite}/run.py"), *words, binary]
+        runner(context, step, program, known=promise.known_failures(release, suite))
+
+
+def promise_blackbox(context: Context) -> None:
+    _promise(context, "blackbox", "--binary")
+
+
+def promise_cluster(context: Context) -> None:
+    _promise(context, "cluster", "--kind=ours", "--genuine", GENUINE, _layer(context), "--ours")
+
+
+def promise_s3(context: Context) -> None:
+    _promise(context, "s3", _layer(context), "--binary")
+
+
 def _rounds(context: Context, variable: str, most: int) -> str:
     count = ROUNDS_OF_A_CHANGE if context.changed else most if context.is_long else most * 2 // 3
     return os.environ.get(variable, str(count))
@@ -558,6 +583,7 @@ WITH_SERVERS = _by_name(
     *(cluster, blackbox, upgrade, examples),
     *(genuine, oracle, crash, faults, interop, operations, rolling, chaos, lives, search_lives),
     *(s3, quick, suites, asan_servers, outside, console, tsan_servers, logins, planted),
+    *(promise_cluster, promise_blackbox, promise_s3),
 )
 TEST_PROGRAMS = _by_name(unit, sim, releases, asan, tsan, asan_sim)
 COMPUTING = _by_name(
@@ -570,6 +596,10 @@ NEED_NO_MORE_TOOLS = (
     *BASIC,
     *("genuine", "oracle", "crash", "faults", "interop", "operations", "rolling", "chaos"),
     *("tidy", "sim-seeds", "sim-search", "search", "releases", "lives", "search-lives"),
+    *("promise-cluster", "promise-blackbox"),
 )
 ON_REQUEST = ("genuine", "suites", "search", "search-lives")  # not part of --all
-ONLY_WHEN_LONG = ("asan-sim", "tsan", "tsan-servers")  # part of --suites
+ONLY_WHEN_LONG = (  # part of --suites
+    *("asan-sim", "tsan", "tsan-servers"),
+    *("promise-cluster", "promise-blackbox", "promise-s3"),
+)

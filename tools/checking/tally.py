@@ -83,11 +83,15 @@ class Tally:
         line = f"{step}: {name}: {why}"
         allowed = (*ALLOWED_SKIPS, *(() if os.environ.get("CI") else ALLOWED_OUTSIDE_CI))
         if self.allows_any_skip or any(re.fullmatch(pattern, line) for pattern in allowed):
-            say(f"skipped {line}")
-            with self._lock:
-                self.skipped[step] += 1
+            self.excuse(step, name, why)
         else:
             self.fail(step, name, f"skipped, but not listed in tools/checking/tally.py: {why}")
+
+    def excuse(self, step: str, name: str, why: str) -> None:
+        """A test that has not passed, and need not. It counts as skipped."""
+        say(f"skipped {step}: {name}: {why}")
+        with self._lock:
+            self.skipped[step] += 1
 
     def fail(
         self, step: str, name: str, output: str, repeat: Callable[[], bool] | None = None
