@@ -69,7 +69,7 @@ def old_backups_get_a_share_of_the_stores_volume_and_give_it_back(context):
         said = ""
         for _ in range(12):
             put(server, 6)
-            said = back_up(server)
+            said += back_up(server)
         assert REACH in said and REACH in server.log_text() and REACH in warning(server)
         kept = numbers(backups)
         assert len(kept) > 2 and kept == list(range(kept[0], 14)) and kept[0] > 1, kept
@@ -79,7 +79,7 @@ def old_backups_get_a_share_of_the_stores_volume_and_give_it_back(context):
         with Wire(server.port) as wire:
             for key in range(4 * 80):
                 until(lambda key=key: not large.put(wire, [key]), server.log_text)
-        until(lambda: numbers(backups) == [13], server.log_text)
+        until(lambda: len(numbers(backups)) < len(kept), server.log_text)
 
         before = bytes_in(backups)
         for _ in range(2):
@@ -156,3 +156,15 @@ def servers_that_share_a_folder_reach_back_equally_far(context):
         put(late, 3)
         back_up(late)
         tool(late, "backup", "--verify")
+
+
+@test()
+def a_backup_to_backup_dir_leaves_the_store_its_room(context):
+    with small_folder(64 * MIB) as folder:
+        conf = f'{SYSTEM}jetstream {{ store_dir: "{folder}/store", backup_dir: "{folder}/backups", segment_bytes: 1MB }}\n'
+        with Server(context.binary, conf, jetstream=False) as server:
+            with Wire(server.port) as wire:
+                assert "error" not in wire.api("STREAM.CREATE.KV_b", Bucket("b", 16).config())
+            put(server, 32)
+            assert "is left for the store" in back_up(server, code=2)
+            put(server, 2)

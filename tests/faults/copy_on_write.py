@@ -47,7 +47,7 @@ def copy_without_attributes(server):
     assert copying_files(server)
 
 
-def overwrite_on_btrfs(context, between):
+def a_store_without_the_attribute_is_overwritten_on_btrfs(context):
     server = Server(context.binary, monitor=True, jetstream=True)
     with contextlib.closing(server), btrfs(f"{server.dir}/store"), contextlib.ExitStack() as stack:
         stack.callback(server.stop)
@@ -58,18 +58,14 @@ def overwrite_on_btrfs(context, between):
             assert not bucket.put(wire, range(count)), server.log_text()
         assert not copying_files(server)
         server.stop()
-        between(server)
+        copy_without_attributes(server)
         server.start()
         with Wire(server.port) as wire:
             assert not bucket.put(wire, bucket.random_keys(count)), server.log_text()
             bucket.check(wire)
-            assert not [line for line in copying_files(server) if "SUPER" in line or "spare" in line]
+            until(lambda: all(line.endswith(".log") for line in copying_files(server)), lambda: copying_files(server))
             assert wire.api("STREAM.DELETE.KV_b")["success"]
         assert "no space for overwrites" not in server.log_text()
-
-
-def a_store_without_the_attribute_is_overwritten_on_btrfs(context):
-    overwrite_on_btrfs(context, copy_without_attributes)
 
 
 def a_commit_without_space_takes_that_of_a_spare(context):

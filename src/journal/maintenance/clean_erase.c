@@ -31,7 +31,7 @@ enum {
     /* Segments that stayed are tried again after the pause, doubled for each failure, so often. */
     RETRY_DOUBLINGS_MAX = 8,
     /* A backup waits so long for the log to leave its head. */
-    LEAVING_S_MAX = 3,
+    LEAVING_S_MAX = 10,
 };
 
 void journal_erase(JournalGroup *group, LogPosition place, LogTrace what) {

@@ -12,7 +12,7 @@ void journal_erase(JournalGroup *group, LogPosition place, LogTrace what);
 /* Some erasure is not done yet. Any thread. */
 bool journal_store_is_erasing(const JournalStore *store);
 
-/* On all[0], before a backup begins. False: ask again soon, for a few seconds at most. The log then
+/* On all[0], before a backup begins. False: ask again soon, for ten seconds at most. The log then
  * leaves its head, so that the backup has all segments that the pending erasures will give up. */
 bool journal_prepare_backup(JournalStore *store);
 

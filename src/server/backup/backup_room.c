@@ -75,6 +75,16 @@ static void measure_log(BackupRoom *room) {
         room->log_bytes = files.bytes;
 }
 
+uint64_t backup_room_needed(const char *store_dir) {
+    BackupRoom room = {.store_dir = store_dir};
+    uint64_t free_bytes;
+
+    measure_log(&room);
+    return disk_free_bytes(store_dir, &free_bytes, &(uint64_t){0}) == OK
+               ? needed_by_store(room.log_bytes, free_bytes)
+               : 0;
+}
+
 void backup_room_init(BackupRoom *room, const RetentionRequest *retention, const char *store_dir) {
     *room = (BackupRoom){*retention, store_dir};
     measure_log(room);

@@ -12,6 +12,8 @@
 
 /* With less free space on the store's volume, old backups go. */
 uint64_t backup_room_wanted(uint64_t log_bytes, uint64_t free_bytes);
+/* The free space on the store's volume that no backup may take. */
+uint64_t backup_room_needed(const char *store_dir);
 
 typedef struct BackupRoom {
     RetentionRequest retention; /* without own_chunks */

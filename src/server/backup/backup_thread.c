@@ -11,6 +11,7 @@
 #include "io/thread.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
+#include "server/backup/backup_room.h"
 #include "server/backup/earlier_data.h"
 #include "server/backup/plain_backup.h"
 #include "server/backup/repository.h"
@@ -126,7 +127,8 @@ static bool move_target_aside(BackupOutcome *outcome) {
 static void back_up_to_dir(BackupThread *thread) {
     BackupOutcome *outcome = &thread->outcome;
     const char *dir = thread->job.dir, *target = buf_text(&outcome->status.target);
-    PlainBackup job = {dir, target, .is_json = true, .is_stopped = &thread->is_stopped};
+    PlainBackup job = {dir, target, .is_json = true, .is_stopped = &thread->is_stopped,
+                       .free_min = backup_room_needed(dir)};
 
     if (path_check_local(slice_of_text(target), &outcome->report) != OK) {
         fail(thread, buf_slice(&outcome->report));

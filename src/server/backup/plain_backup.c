@@ -35,7 +35,8 @@ static void describe(void *cookie, const char *target, Buf *out) {
 static Status run_backup(const PlainBackup *job, BackupReport *out_report, Buf *out_about) {
     Description description = {.key = job->key};
     StoreSummary *summary = &description.summary;
-    const BackupOptions options = {job->is_repair, job->is_stopped, describe, &description};
+    const BackupOptions options = {job->is_repair, job->is_stopped, describe, &description,
+                                   job->free_min};
     Status status = backup_run_with(job->dir, job->target, &options, out_report);
     summary->is_backup = true;
     summary->time_ns = out_report->time_ns;

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "io/disk.h"
+#include "io/path_check.h"
 #include "store/format/checkpoint.h"
 #include "store/format/key_file.h"
 #include "store/format/path.h"
@@ -204,7 +205,19 @@ static bool is_exact_prefix(const Backup *backup, DiskFile *to, uint64_t size, u
     return is_equal;
 }
 
+static bool leaves_room(const Backup *backup, uint64_t bytes) {
+    uint64_t free_bytes;
+    return !backup->options.free_min ||
+           !path_is_on_same_file_system(backup->scan.dir, backup->target) ||
+           disk_free_bytes(backup->target, &free_bytes, &(uint64_t){0}) != OK ||
+           free_bytes >= backup->options.free_min + bytes;
+}
+
 static Status write_rest(Backup *backup, DiskFile *to, uint64_t size, uint64_t from, uint64_t end) {
+    if (end > size && !leaves_room(backup, end - size))
+        return fail(backup, ERR_FULL,
+                    "the target is on the store's file system, and the rest of that is left for "
+                    "the store. Back up to another disk");
     struct iovec part = {backup->scan.bytes + from, end - from};
     Status status = disk_write(to, &part, 1, from);
     if (status == OK && size > end)
