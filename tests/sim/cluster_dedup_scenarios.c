@@ -401,7 +401,7 @@ static void dedup_is_off_and_then_on(void) {
     for (unsigned n = 0; n < world.count; n++)
         if (blob_of(n, first) || blob_of(n, first + 1))
             seed_fail("n%u shares payloads of a stream that forbids it", n);
-    book->storage = "\"storage\":\"file\"";
+    book->storage = "\"metadata\":{\"_holdwater.dedup\":\"\"}";
     must(client_scale(a, book, 3), "an update");
     finish_shared();
 }

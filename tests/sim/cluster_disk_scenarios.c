@@ -19,7 +19,7 @@ static void disk_of_the_meta_leader_hangs(void) {
     for (a = 0; !leads_catalog(a);)
         a++;
     world.servers[a].is_disk_stalled = true;
-    (void)client_wait(client_scale((a + 1) % 5, book, 3));
+    (void)client_wait(client_scale((a + 1) % 5, book, 4));
     (void)client_wait(client_create((a + 1) % 5, client_new_book(BOOK_LOG, 3)));
     must(client_create((a + 1) % 5, client_new_book(BOOK_LOG, 5)), "a create");
     cluster_finish();
