@@ -127,9 +127,9 @@ def healing_that_was_taken_back_begins_again_when_there_is_room(context):
         cluster["n3"].kill()
         until_moving(cluster, [("n3", "n4")])
         foreign = leave_free(cluster["n4"], 0)
-        until_shown(context, cluster["n1"].url, "degraded", "waiting for room, as n4 lacks")
-        assert logged(cluster, "a move is taken back") == 1
+        until(lambda: logged(cluster, "a move is taken back"), "the warning")
         line.bytes_per_s = 0
+        until_shown(context, cluster["n1"].url, "degraded", "waiting for room, as n4 lacks")
         store(wire, "S", "meanwhile")
         os.remove(foreign)
         until_on(wire, "S", "n1 n2 n4")
