@@ -179,6 +179,15 @@ groups:
           description: Enlarge the volume, or purge or delete a stream.
           runbook: docs/operations/recovery.md
 
+      - alert: HoldwaterMemoryFull
+        expr: holdwater_memory_full == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The memory of {{ $labels.instance }} is full"
+          description: Give the server more memory, or delete data.
+          runbook: docs/operations/recovery.md#full-memory
+
       - alert: HoldwaterDiskFailed
         expr: holdwater_log_failed == 1
         for: 1m

@@ -328,6 +328,22 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: 'holdwater_memory_full{job="hw", instance="n1"}'
+        values: 0x4 1x2 0x20
+    alert_rule_test:
+      - { alertname: HoldwaterMemoryFull, eval_time: 5m }
+      - alertname: HoldwaterMemoryFull
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: hw, instance: n1 }
+            exp_annotations:
+              summary: The memory of n1 is full
+              description: Give the server more memory, or delete data.
+              runbook: docs/operations/recovery.md#full-memory
+      - { alertname: HoldwaterMemoryFull, eval_time: 9m }
+
+  - interval: 1m
+    input_series:
       - series: 'holdwater_log_failed{job="hw", instance="n1"}'
         values: 0x4 1x2 0x20
     alert_rule_test:

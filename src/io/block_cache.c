@@ -2,11 +2,12 @@
 
 #include <string.h>
 
+#include "base/arith.h"
 #include "base/list.h"
 #include "base/mem.h"
 #include "io/io_memory.h"
 #include "io/lock.h"
-#include "io/process.h"
+#include "io/memory_use.h"
 #include "io/thread_local.h"
 
 enum {
@@ -48,7 +49,7 @@ static struct {
     List free, slabs, pins;
     uint64_t count, count_max; /* of frames in use */
     uint64_t slab_count, puts;
-    uint64_t memory_bytes; /* 0: not known yet */
+    uint64_t memory_bytes; /* block_cache_set_memory */
 } cache = {.lock = LOCK_INITIALIZER,
            .frames = {&cache.frames, &cache.frames},
            .free = {&cache.free, &cache.free},
@@ -186,26 +187,31 @@ static void evict_a_slab(void) {
 
 /* ---- size ---- */
 
-static uint64_t count_allowed(uint64_t resident_bytes) {
-    const uint64_t least = cache.memory_bytes / SHARE_MIN, most = cache.memory_bytes / SHARE_MAX;
-    const uint64_t room = cache.memory_bytes / 3 * 2 + cache.slab_count * sizeof(Slab);
-    const uint64_t bytes = room > resident_bytes + least ? room - resident_bytes : least;
+static uint64_t count_allowed(uint64_t limit, uint64_t size) {
+    const uint64_t least = limit / SHARE_MIN, most = limit / SHARE_MAX;
+    const uint64_t room = limit / 3 * 2 + cache.slab_count * sizeof(Slab);
+    const uint64_t bytes = room > size + least ? room - size : least;
     return (bytes < most ? bytes : most) / sizeof(Frame);
 }
 
-void block_cache_fit(void) {
-    if (block_cache_bytes() == 0)
-        return;
-    const uint64_t resident_bytes = process_rss_bytes();
-
+uint64_t block_cache_fit_into(uint64_t limit, uint64_t *size) {
     lock_take(&cache.lock);
-    if (!cache.memory_bytes)
-        cache.memory_bytes = process_heap_bytes_max();
-    cache.count_max = count_allowed(resident_bytes);
+    const uint64_t slabs_before = cache.slab_count;
+    if (cache.memory_bytes)
+        limit = cache.memory_bytes;
+    cache.count_max = count_allowed(limit, *size);
     const uint64_t slabs_max = cache.count_max / SLAB_FRAMES + 1;
     for (unsigned n = 0; n < SLABS_PER_FIT_MAX && cache.slab_count > slabs_max; n++)
         evict_a_slab();
+    const uint64_t slabs = cache.slab_count;
     lock_give(&cache.lock);
+    *size = minus_or_zero(*size, (slabs_before - slabs) * IO_MEMORY_HUGE_BYTES);
+    return minus_or_zero(slabs * IO_MEMORY_HUGE_BYTES, limit / SHARE_MIN + IO_MEMORY_HUGE_BYTES);
+}
+
+void block_cache_fit(void) {
+    if (block_cache_bytes() != 0)
+        (void)memory_use();
 }
 
 void block_cache_set_memory(uint64_t bytes) {

@@ -49,9 +49,11 @@ static inline void block_cache_prefetch(const BlockTable *table, size_t block, s
 }
 
 uint64_t block_cache_bytes(void);
-/* The cache takes up to a quarter of the process's memory (process_heap_bytes_max). The kernel
+/* The cache takes up to a quarter of the process's limit (memory_use.h). The kernel
  * cannot reclaim it, so it shrinks to as little as 1/32 while the process uses more than two
  * thirds. Call this regularly, as the heap also grows while no block is read. */
 void block_cache_fit(void);
-/* Replaces process_heap_bytes_max in that rule; 0 goes back to it. */
+/* The same for memory_use. Lowers *size by what it frees, and returns how much more it could. */
+uint64_t block_cache_fit_into(uint64_t limit, uint64_t *size);
+/* Replaces the limit in that rule; 0 goes back to it. */
 void block_cache_set_memory(uint64_t bytes);

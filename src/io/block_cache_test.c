@@ -17,8 +17,13 @@ enum { BLOCKS = 2000, MEMORY = 1024 * 1024, THREADS = 3, ROUNDS = 30000 };
 static BlockTable table;
 static AtomicCount seeds, wrong;
 
+/* The process is then larger than MEMORY, whatever the cache holds. */
+static volatile char ballast[4 * MEMORY];
+
 static int begin(void **state) {
     (void)state;
+    for (size_t at = 0; at < sizeof ballast; at += BLOCK_CACHE_BLOCK_BYTES)
+        ballast[at] = 1;
     block_cache_set_memory(MEMORY);
     block_table_init(&table, BLOCKS);
     return 0;

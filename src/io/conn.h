@@ -201,6 +201,8 @@ void conn_done(Conn *conn);
 /* Bytes that all outboxes of this worker hold together. Any thread; from others it is approximate.
  */
 size_t conn_pending_total(const Worker *worker);
+/* The same for all workers together; approximate. */
+size_t conn_pending_of_process(void);
 
 /* Any thread. The most that all outboxes of the process may hold together; above, the fullest
  * connection of the worker that holds most is closed with CONN_END_PENDING_BYTES. A quarter of the

@@ -5,6 +5,9 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "io/atomic_count.h"
+
+static AtomicCount mapped_bytes;
 
 static size_t align_of(size_t bytes) {
     return bytes >= IO_MEMORY_HUGE_BYTES ? IO_MEMORY_HUGE_BYTES : (size_t)getpagesize();
@@ -32,14 +35,21 @@ char *io_memory_new(size_t bytes) {
     char *pages = mapped + before;
     unmap(mapped, before);
     unmap(pages + len, more - before);
+    (void)atomic_count_add(&mapped_bytes, len);
     if (align == IO_MEMORY_HUGE_BYTES)
         (void)madvise(pages, len, MADV_HUGEPAGE); /* a wish */
     return pages;
 }
 
 void io_memory_free(char *pages, size_t bytes) {
-    if (pages != NULL)
-        unmap(pages, round_up(bytes));
+    if (pages == NULL)
+        return;
+    unmap(pages, round_up(bytes));
+    (void)atomic_count_sub(&mapped_bytes, round_up(bytes));
+}
+
+size_t io_memory_bytes(void) {
+    return atomic_count_get(&mapped_bytes);
 }
 
 char *io_memory_prefer_huge(char *memory, size_t len) {

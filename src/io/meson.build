@@ -4,7 +4,7 @@ io_sources = files(
   'disk_share.c',
   'file_limit.c',
   'addresses.c', 'block_cache.c', 'try_lock.c', 'chore.c', 'clock.c', 'conn.c', 'conn_coded.c', 'conn_input.c', 'conn_output.c', 'conn_progress.c', 'crowd.c', 'deferred.c', 'group_limits.c', 'dial.c', 'disk_posix.c', 'file_owner.c', 'folder_claim.c', 'io_memory.c', 'io_pool.c', 'linger.c', 'listener.c', 'log_file.c',
-  'mailbox.c', 'offload.c', 'outbox.c', 'path_check.c', 'process.c', 'round.c', 'send_ring.c', 'service_manager.c', 'signals.c', 'symlink.c', 'syslog_link.c', 'thread.c', 'thread_local.c', 'timer.c', 'worker.c',
+  'mailbox.c', 'memory_use.c', 'offload.c', 'outbox.c', 'path_check.c', 'process.c', 'round.c', 'send_ring.c', 'service_manager.c', 'signals.c', 'symlink.c', 'syslog_link.c', 'thread.c', 'thread_local.c', 'timer.c', 'worker.c',
 )
 io_lib = static_library('io', io_sources, include_directories: inc, dependencies: [base_dep, threads])
 io_dep = declare_dependency(link_with: io_lib, include_directories: inc, dependencies: [base_dep, threads])

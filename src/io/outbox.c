@@ -290,6 +290,10 @@ size_t out_published(const OutPool *pool) {
     return atomic_load_explicit(&pool->published, memory_order_relaxed);
 }
 
+size_t conn_pending_of_process(void) {
+    return atomic_load_explicit(&process_pending, memory_order_relaxed);
+}
+
 bool out_is_over_limit(void) {
     size_t limit = atomic_load_explicit(&process_limit, memory_order_relaxed);
     return limit != 0 && atomic_load_explicit(&process_pending, memory_order_relaxed) > limit;

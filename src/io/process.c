@@ -1,9 +1,11 @@
 #include "io/process.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <malloc.h>
 #include <pthread.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +16,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/arith.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "io/clock.h"
@@ -33,32 +36,35 @@ bool process_is_root(void) {
     return geteuid() == 0;
 }
 
-/* The first number after skip words of a file; false when there is none, as for "max". */
-static bool number_in_file(const char *path, int skip, uint64_t *out_value) {
-    FILE *file = fopen(path, "re");
-    if (file == NULL)
-        return false;
-    char line[256];
-    bool has_line = fgets(line, sizeof line, file) != NULL;
-    (void)fclose(file);
-    char *at = line;
-    for (; has_line && skip > 0; skip--) {
-        at = strchr(at, ' ');
-        if (at == NULL)
-            return false;
-        at++;
+typedef struct Resident {
+    uint64_t bytes, file_bytes;
+} Resident;
+
+/* The file stays open, so that a process without free descriptors still knows its size. */
+static Resident read_resident(void) {
+    static _Atomic(int) statm = -1;
+    const uint64_t page_bytes = (uint64_t)sysconf(_SC_PAGESIZE);
+    char line[256], *at = line;
+
+    if (statm < 0) {
+        const int opened = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
+        if (opened >= 0 && !atomic_compare_exchange_strong(&statm, &(int){-1}, opened))
+            (void)close(opened);
     }
-    char *end = at;
-    if (has_line)
-        *out_value = strtoull(at, &end, 10);
-    return end != at;
+    const ssize_t len = pread(statm, line, sizeof line - 1, 0);
+    line[len > 0 ? len : 0] = '\0';
+    (void)strtoull(at, &at, 10);
+    const uint64_t pages = strtoull(at, &at, 10);
+    return (Resident){pages * page_bytes, strtoull(at, &at, 10) * page_bytes};
 }
 
 uint64_t process_rss_bytes(void) {
-    uint64_t pages;
-    if (!number_in_file("/proc/self/statm", 1, &pages))
-        return 0;
-    return pages * (uint64_t)sysconf(_SC_PAGESIZE);
+    return read_resident().bytes;
+}
+
+uint64_t process_anonymous_bytes(void) {
+    const Resident resident = read_resident();
+    return minus_or_zero(resident.bytes, resident.file_bytes);
 }
 
 static uint64_t ns_of(struct timeval time) {
@@ -99,8 +105,9 @@ static uint64_t mapped_bytes_max(void) {
 }
 
 uint64_t process_heap_bytes_max(void) {
-    const uint64_t ram = process_ram_bytes(), mapped = mapped_bytes_max();
-    return ram < mapped ? ram : mapped;
+    const uint64_t bytes = least_nonzero(process_ram_bytes(), mapped_bytes_max());
+    struct rlimit limit;
+    return getrlimit(RLIMIT_RSS, &limit) == 0 ? least_nonzero(bytes, limit.rlim_cur) : bytes;
 }
 
 static void limit_thread_stacks(size_t bytes_max) {

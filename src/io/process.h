@@ -14,13 +14,17 @@ bool process_is_root(void);
 /* Resident memory; 0 when the OS does not tell. */
 uint64_t process_rss_bytes(void);
 
+/* The part of it that no file backs, which the kernel cannot reclaim. */
+uint64_t process_anonymous_bytes(void);
+
 /* User and system time of all threads, ended ones included. */
 uint64_t process_cpu_ns(void);
 
 /* Memory this process may use: of the machine, or what its control groups grant when that is less.
  */
 uint64_t process_ram_bytes(void);
-/* The same, or the limit on its address space or data (ulimit -v, -d) when that is less. */
+/* The same, or its limit on address space, data or resident size (ulimit -v, -d, -m) when that is
+ * less. Linux does not enforce the last. */
 uint64_t process_heap_bytes_max(void);
 
 /* Gives the system what was freed. Takes milliseconds when that is much. Any thread. */

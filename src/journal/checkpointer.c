@@ -138,6 +138,14 @@ void checkpointer_resume(Checkpointer *checkpointer, uint64_t generation, LogPos
     checkpointer->is_due = is_due;
 }
 
+/* Two checkpoints follow, so that no later start has to write these files again. */
+void checkpointer_skip_generations(Checkpointer *checkpointer, uint64_t end) {
+    if (end <= checkpointer->generation + 1)
+        return;
+    checkpointer->generation = end - 1;
+    checkpointer_request(checkpointer, 2);
+}
+
 void checkpointer_disable(Checkpointer *checkpointer) {
     checkpointer->phase = PHASE_DISABLED;
 }
@@ -224,6 +232,7 @@ static bool has_filled_much(const JournalStore *store, const AtomicCount *since)
 void journal_count_filled(Journal *journal, uint64_t messages) {
     JournalStore *store = journal->store;
     (void)atomic_count_add(&store->filled, messages);
+    journal_count_stored(journal, messages);
     journal->wants_nudge |= has_filled_much(store, &store->filled_begun);
 }
 
@@ -308,6 +317,7 @@ static void begin(Checkpointer *checkpointer) {
     checkpointer->requested -= checkpointer->requested > 0;
     checkpointer->is_due = checkpointer->requested > 0;
     atomic_count_publish(&store->filled_begun, atomic_count_get(&store->filled));
+    store_memory_begin_checkpoint(store->memory);
     checkpointer->records = log_records(store->log);
     checkpointer->floor = checkpointer->begun = log_head(store->log);
     if (store->keeps_floor)
@@ -365,6 +375,7 @@ static void save_now(Saving *saving, JournalGroup *group) {
     uint64_t index = group->index_applied;
     Buf bytes = {0};
     group->ops->save(group, &bytes);
+    store_memory_note_state(saving->checkpointer->store->memory, bytes.len);
     add_state(saving, group, index, &bytes);
 }
 
@@ -410,6 +421,7 @@ static bool begin_freeze(Saving *saving, JournalGroup *group) {
         (GroupFreeze){.generation = saving->checkpointer->generation + 1, .done = on_frozen};
     saving->frozen = group->id;
     saving->is_freezing = group->ops->freeze(group, &saving->freeze);
+    store_memory_note_state(saving->checkpointer->store->memory, saving->freeze.state.len);
     return saving->is_freezing;
 }
 
@@ -542,7 +554,7 @@ static void write_checkpoint(OffloadJob *job) {
         if (state->group == CHECKPOINT_REPLICAS) /* the last one */
             add_kept_states(write, &state->bytes);
         if (state->group != CHECKPOINT_REPLICAS || state->bytes.len)
-            checkpoint_add(write->writer, state->group, state->index, buf_slice(&state->bytes));
+            checkpoint_take(write->writer, state->group, state->index, &state->bytes);
         buf_done(&state->bytes);
     }
     /* What the states say must be in the log: with sync_interval it may still be on its way, and
@@ -605,6 +617,7 @@ static void write_done(Worker *here, OffloadJob *job) {
     }
     checkpointer->failures = write->status == OK ? 0 : checkpointer->failures + 1;
     store_space_end_checkpoint(checkpointer->store->space);
+    store_memory_end_checkpoint(checkpointer->store->memory, checkpointer->state_bytes);
     if (write->status == ERR_FULL)
         log_lend_space(checkpointer->store->log);
     atomic_count_publish(&checkpointer->store->filled_saved,

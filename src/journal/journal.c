@@ -259,7 +259,7 @@ void journal_append(Journal *journal, JournalGroup *group, const Record *draft,
     if (__builtin_expect(group->replica != NULL, 0)) {
         if (why == OK && !fits_segment(journal, draft))
             why = ERR_FULL; /* a refusal by the log would cost the replica its lead */
-        if (why == OK && !is_small && replica_majority_is_full(group->replica))
+        if (why == OK && !is_small && replica_majority_refuses(group->replica, draft))
             why = ERR_FULL;
         if (why == OK && replica_takes(group->replica)) {
             group_share_note(journal, group, draft);
@@ -587,6 +587,7 @@ static void on_written(JournalBatch *batch) {
         return;
     }
     log_reader_keep(journal->reader, &batch->log);
+    journal->has_taken_memory = true;
     journal->entries_durable += batch->log.record_count;
     deliver_durable(journal, &journal->deliver_upto);
 }
@@ -734,6 +735,8 @@ static void on_turn(TurnHook *hook) {
         worker_run_next_turn(journal->home, &journal->more);
     allow_next_turn(journal);
     journal->lacks_room = false;
+    journal->has_taken_memory |= delivered != 0;
+    store_memory_end_turn(journal);
     if (journal->home->index == 0) {
         index_watch_consider(journal->store->index_watch);
         store_space_consider(journal->store->space);

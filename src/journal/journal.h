@@ -12,6 +12,7 @@
 
 #include "base/shared.h"
 #include "base/vec.h"
+#include "io/memory_use.h"
 #include "io/offload.h"
 #include "io/worker.h"
 #include "store/format/outcome_note.h"
@@ -147,6 +148,12 @@ typedef struct GroupOps {
     /* Optional. False: the journal uses save. True: the group calls freeze->done later, and before
      * it leaves. */
     bool (*freeze)(JournalGroup *group, GroupFreeze *freeze);
+    /* Optional, in recovery: memory is short. The group moves its index from the heap to a file
+     * (journal_begin_index_file). */
+    void (*write_index)(JournalGroup *group);
+    /* Optional, a few times a second while publishers wait for memory or are refused: the group
+     * frees what it would otherwise free only with its next message. It does not leave. */
+    void (*forget_expired)(JournalGroup *group);
     /* Optional: the index files that a state of save or freeze needs. */
     IndexFileList (*index_files)(Slice state);
 
@@ -208,6 +215,7 @@ struct JournalGroup {
     OfflineCause offline;
     bool is_loss_accepted;
     bool is_rebuilding; /* from journal_begin_rebuild to the end of recovery */
+    bool was_rebuilt;   /* from journal_begin_rebuild on */
 };
 
 typedef struct JournalOptions {
@@ -218,9 +226,10 @@ typedef struct JournalOptions {
                                                bytes a second, 0 = as fast as it goes */
     uint64_t clean_ns; /* between two looks at the log's segments; 0 = default 1 s */
     bool is_cleaned;   /* else segments are given up only when nothing in them is live */
-    struct JournalProgress *progress; /* NULL: nobody asks */
-    uint64_t index_check_bytes;       /* see IndexCheck; 0 = all */
-    bool watches_index_files;         /* index_watch.h: for the only store of a process */
+    struct JournalProgress *progress;  /* NULL: nobody asks */
+    uint64_t index_check_bytes;        /* see IndexCheck; 0 = all */
+    bool watches_index_files;          /* index_watch.h: for the only store of a process */
+    MemoryUse (*measure_memory)(void); /* store_memory.h; NULL: memory never runs short */
 } JournalOptions;
 
 /* Set-up, before workers start: opens the store, and one Journal for each working worker of all[]
@@ -270,6 +279,8 @@ void journal_note_index_file_lost(Journal *journal, JournalGroup *group);
 /* From ops->load: the group makes its index again from the records, which the result reads. It may
  * write index files, of generation rebuilt_end, which it then raises. */
 struct LogLookup *journal_begin_rebuild(Journal *journal, JournalGroup *group);
+/* From ops->write_index. True: the group may write a file of generation rebuilt_end, as above. */
+bool journal_begin_index_file(Journal *journal, JournalGroup *group);
 
 MUST_CHECK Status journal_store_start(JournalStore *store);
 

@@ -11,6 +11,7 @@
 #include "journal/raft/replica_bulk.h"
 #include "journal/raft/replica_fill.h"
 #include "journal/raft/replica_quiet.h"
+#include "journal/store_memory.h"
 #include "journal/store_space.h"
 #include "store/format/checkpoint.h"
 #include "store/log/log_traces.h"
@@ -103,7 +104,9 @@ struct Journal {
     Mail nudge; /* to all[0], which may sleep while others fill the log */
     LogPosition nudged_at;
     bool is_nudge_out, wants_nudge;
-    CleanRound *round; /* that is at work here; NULL = none */
+    uint64_t stored, state_bytes; /* journal_count_stored and _state, in this turn */
+    bool has_taken_memory;        /* in this turn */
+    CleanRound *round;            /* that is at work here; NULL = none */
     PendingOutcomes outcomes;
     Map64 offline; /* journal_offline_groups */
 
@@ -141,6 +144,7 @@ struct JournalStore {
     struct IndexWatch *index_watch; /* may be NULL */
     uint64_t checkpoint_bytes;
     StoreSpace *space;
+    StoreMemory *memory;
     Witness *witness;
     /* Checkpoints of this run, counted from 1: see journal_want_checkpoint. */
     AtomicCount checkpoint_wanted, checkpoint_begun, checkpoint_durable;
@@ -187,6 +191,8 @@ void checkpointer_free(Checkpointer *checkpointer);
 /* What recovery found: the newest checkpoint; is_due: another one is wanted soon. */
 void checkpointer_resume(Checkpointer *checkpointer, uint64_t generation, LogPosition floor,
                          bool is_due);
+/* Recovery has written index files of generations below end. */
+void checkpointer_skip_generations(Checkpointer *checkpointer, uint64_t end);
 /* Recovery: the loaded checkpoint needs the index file. */
 void checkpointer_keep_index_files(Checkpointer *checkpointer, const JournalGroup *group,
                                    Slice state);

@@ -14,6 +14,8 @@
 #include "store/log/log_lookup.h"
 
 enum { REPLAY_BUFFER_BYTES = 256 * 1024, CATALOG_GROUP = 0 };
+/* Replay asks whether memory is short each time that it has applied so much. */
+enum { MEMORY_STEP_BYTES = 256 * 1024 };
 
 /* Replay has taken a damaged record for this entry, as its header says so. */
 typedef struct Guess {
@@ -50,6 +52,8 @@ typedef struct Replay {
     /* Replay copies records here, so that a group that keeps one does not pin a whole segment. */
     Shared *buffer;
     size_t buffer_used;
+    uint64_t applied_bytes; /* since the last MEMORY_STEP_BYTES */
+    uint64_t state_bytes;   /* of the checkpoint */
     JournalGroup
         *last_group; /* of the last record; NULL after a catalog entry, which may delete it */
 } Replay;
@@ -69,6 +73,7 @@ static void on_state(void *cookie, uint32_t id, uint64_t index, Slice state) {
     }
     if (replay->store->progress)
         (void)atomic_count_add(&replay->store->progress->done, 1);
+    replay->state_bytes += state.len;
     JournalGroup *group = replay->recovery->find(replay->recovery->cookie, id);
     if (group == NULL || group->is_memory)
         return;
@@ -387,7 +392,12 @@ static void on_record(void *cookie, const Record *record, LogPosition at, uint64
     group->index_last = group->index_applied = record->index;
     Record copy;
     record = copy_record(replay, record, &copy);
+    replay->applied_bytes += record_bytes(record);
     group->ops->apply(group, record, at, replay->buffer, NULL);
+    if (replay->applied_bytes >= MEMORY_STEP_BYTES) {
+        replay->applied_bytes = 0;
+        store_memory_relieve_start(replay->store->memory);
+    }
 }
 
 void journal_note_index_file_lost(Journal *journal, JournalGroup *group) {
@@ -397,11 +407,21 @@ void journal_note_index_file_lost(Journal *journal, JournalGroup *group) {
 
 LogLookup *journal_begin_rebuild(Journal *journal, JournalGroup *group) {
     JournalStore *store = journal->store;
-    group->is_rebuilding = true;
+    group->is_rebuilding = group->was_rebuilt = true;
     group->rebuilt_from = group->rebuilt_end = store->loaded_generation + 1;
     if (!store->lookup)
         store->lookup = log_lookup_new(store->log);
     return store->lookup;
+}
+
+/* Files of the next generations may belong to a checkpoint that the operator is to put back. */
+bool journal_begin_index_file(Journal *journal, JournalGroup *group) {
+    const JournalStore *store = journal->store;
+    if (store->lacks_checkpoint || group->is_index_file_lost || group->offline || group->needs_log)
+        return false;
+    if (!group->rebuilt_from)
+        group->rebuilt_from = group->rebuilt_end = store->loaded_generation + 1;
+    return true;
 }
 
 bool journal_has_damage(const Journal *journal) {
@@ -565,6 +585,7 @@ static void end_placing(Journal *journal) {
         if ((group->needs_log || group->is_rebuilding) && group->ops->placed)
             group->ops->placed(group);
         group->is_rebuilding = false;
+        checkpointer_skip_generations(journal->store->checkpointer, group->rebuilt_end);
     }
 }
 
@@ -667,6 +688,7 @@ Status journal_store_recover(JournalStore *store, JournalRecovery *recovery) {
         end_placing(&store->journals[i]);
     }
     end_outcomes(&replay, status);
+    store_memory_end_checkpoint(store->memory, replay.state_bytes);
     if (status == OK)
         witness_start(store, replay.has_damage);
     shared_unref(replay.buffer);

@@ -54,6 +54,7 @@ Status journal_store_open(const JournalOptions *options, Worker **all, LogReport
     if (options->watches_index_files && store->offload)
         store->index_watch = index_watch_new(store);
     store->space = store_space_new(store);
+    store->memory = store_memory_new(store, options);
     store->syncs_always = options->log.sync_interval_ns == 0;
     store->witness = witness_new(store);
     store->checkpointer = checkpointer_new(store, options->checkpoint_bytes);
@@ -123,6 +124,7 @@ void journal_store_close(JournalStore *store) {
     scrubber_free(store->scrubber);
     cleaner_free(store->cleaner);
     store_space_free(store->space);
+    store_memory_free(store->memory);
     checkpointer_free(store->checkpointer);
     vec_done(&store->outcomes);
     map64_done(&store->unknown_groups);

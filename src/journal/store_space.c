@@ -135,6 +135,8 @@ uint64_t store_space_for_moves(const StoreSpace *space) {
 
 bool journal_delays_messages(const Journal *journal, const JournalGroup *group,
                              uint64_t in_flight_bytes) {
+    if (in_flight_bytes >= store_memory_window(journal->store->memory))
+        return true;
     return !group->is_memory &&
            (store_space_delays(journal->store->space) ||
             (group->replica && replica_exceeds_window(group->replica, in_flight_bytes)));

@@ -6,8 +6,9 @@
 #include "journal/space_budget.h"
 #include "store/index_file/index_stack_write.h"
 
-/* On the group's home: new messages should wait, until cleaning has made room or followers have
- * taken the bytes in flight. Nobody announces the end: ask again after SPACE_POLL_MS. */
+/* On the group's home: new messages should wait, until cleaning has made room, a checkpoint has
+ * freed memory, or followers have taken the bytes in flight. Nobody announces the end: ask again
+ * after SPACE_POLL_MS. */
 bool journal_delays_messages(const Journal *journal, const JournalGroup *group,
                              uint64_t in_flight_bytes);
 enum { SPACE_POLL_MS = 5 };

@@ -11,6 +11,8 @@
 void store_stats_take(const JetStream *js, StoreStats *out_stats) {
     BlobTotals blobs = blob_table_totals(js->blobs);
     journal_store_space(js->store, &out_stats->space);
+    out_stats->memory = journal_measure_memory(js->journal);
+    out_stats->memory_state = journal_memory_state(js->journal);
     journal_scrub_status(js->store, &out_stats->scrub);
     log_stats(journal_log(js->journal), &out_stats->log);
     out_stats->share = disk_share_stats(journal_disk_share(js->journal));
@@ -41,6 +43,13 @@ static void write_space(const StoreStats *stats, Slice labels, Buf *out) {
         {"holdwater_index_bytes", METRIC_GAUGE, "Bytes of index runs", space->index_bytes},
         {"holdwater_index_cache_bytes", METRIC_GAUGE, "Memory of cached index blocks",
          block_cache_bytes()},
+        {"holdwater_memory_limit_bytes", METRIC_GAUGE, "Memory that the server may use",
+         stats->memory.limit},
+        {"holdwater_memory_needed_bytes", METRIC_GAUGE,
+         "Memory in use without the index cache, and that of the next checkpoint",
+         stats->memory.need},
+        {"holdwater_memory_full", METRIC_GAUGE, "1 while publishes are refused for lack of memory",
+         stats->memory_state == MEMORY_FULL},
         {"holdwater_index_reads_total", METRIC_COUNTER, "Index blocks that were not in the cache",
          index.reads},
         {"holdwater_index_blocking_reads_total", METRIC_COUNTER,

@@ -4,10 +4,13 @@
 #include "io/disk_share.h"
 #include "jetstream/start/jetstream.h"
 #include "journal/maintenance/scrubber.h"
+#include "journal/store_memory.h"
 #include "store/log/log_stats.h"
 
 typedef struct StoreStats {
     JournalSpace space;
+    MemoryRoom memory;
+    MemoryState memory_state;
     LogStats log;
     DiskShareStats share;
     ScrubStatus scrub;

@@ -68,6 +68,7 @@ server_sources = files(
   'server_files.c',
   'server_leafnodes.c',
   'server_log.c',
+  'server_memory.c',
   'server_monitoring.c',
   'server_mqtt.c',
   'server_protocols.c',

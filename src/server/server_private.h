@@ -82,6 +82,7 @@ struct Server {
     TakeoverFindings takeover_findings;
     ClusterTakeover *takeover; /* NULL without a cluster */
     JournalProgress recovery;
+    Timer start_memory_timer;
     Thread *recovering; /* NULL: nothing to recover, or joined */
     Mail recovered;     /* to the main worker */
     Status store_status;
@@ -120,6 +121,9 @@ struct Server {
 };
 
 #define FATAL(event, ...) LOG_AT(LOG_FATAL, event, __VA_ARGS__)
+/* server_memory.c: sets start_memory_timer, which is to be cancelled when the store is open. */
+void server_watch_start_memory(Server *server);
+
 /* The text of errno, as Go words it: "address already in use". */
 const char *server_os_error(char reason[128]);
 

@@ -26,6 +26,8 @@ static const uint64_t STORE_PATIENCE_NS = 2 * (uint64_t)NS_PER_S;
 enum {
     TEMPORARY_PATIENCE_NS = 100 * NS_PER_MS,
     STORE_RETRY_NS = 10 * NS_PER_MS,
+    /* With less memory, a start does not hold a second segment of the log. */
+    READ_AHEAD_MEMORY_MIN = 1000 * 1000 * 1000,
 };
 
 const char *server_os_error(char reason[128]) {
@@ -78,6 +80,8 @@ static Status open_patiently(Server *server, uint64_t patience_ns) {
     const int64_t check_bytes = server->options->jetstream.index_check_bytes;
     js->journal.index_check_bytes = check_bytes < 0 ? 0 : check_bytes ? (uint64_t)check_bytes : 1;
     js->journal.watches_index_files = true;
+    js->journal.measure_memory = memory_use;
+    js->journal.log.is_read_ahead = process_heap_bytes_max() >= READ_AHEAD_MEMORY_MIN;
     server_hold_unsent_log(server, &js->journal.log);
     for (;;) {
         Status status = jetstream_open(js, server->all, &server->store);
@@ -154,6 +158,7 @@ static void log_refusal(const Server *server, Status status) {
 static void on_recovered(Worker *here, Mail *mail) {
     (void)here;
     Server *server = CONTAINER_OF(mail, Server, recovered);
+    timer_cancel(server->main, &server->start_memory_timer);
     if (server->store_status == OK) {
         server_derive_storage_limit(server);
         server_log_jetstream(server);
@@ -235,6 +240,8 @@ Status server_begin_store(Server *server) {
     status = thread_start("recovery", recover, server, &server->recovering);
     if (status != OK)
         FATAL("Could not make threads", "%s", server_os_error(reason));
+    else
+        server_watch_start_memory(server);
     return status;
 }
 

@@ -232,7 +232,6 @@ void wiring_jetstream_options(const Options *options, const ServerFacts *facts, 
         .key_before = arena_copy(arena, js->key_before),
     };
     out->journal.log.segment_bytes = segment_bytes_of(js);
-    out->journal.log.is_read_ahead = true;
     out->journal.is_cleaned = js->clean;
     out->domain = arena_copy(arena, js->domain);
     out->has_long_acks = feature_flag_is_on(options, FLAG_LONG_ACKS);

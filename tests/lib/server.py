@@ -122,6 +122,10 @@ class Server:
         with urllib.request.urlopen(self.monitor + path, timeout=HANG_S) as response:
             return json.loads(response.read())
 
+    def metric(self, name):
+        with urllib.request.urlopen(self.monitor + "/metrics", timeout=HANG_S) as response:
+            return next(float(line.split()[-1]) for line in response if line.startswith(f"{name}{{".encode()))
+
     def until_at_rest(self):
         """No checkpoint is due and cleaning has nothing to move: what the store takes of the disk."""
         return until(lambda: (page := self.get("/jsz"))["hw_at_rest"] and page, lambda: self.get("/jsz")["hw_store"])["hw_store"]

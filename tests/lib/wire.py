@@ -61,6 +61,16 @@ class Wire:
         line, self.buffer = self.buffer.split(b"\r\n", 1)
         return line.decode("utf-8", "replace")
 
+    def lines(self):
+        """All that have come, as bytes, and one at least. Server PINGs are answered."""
+        end = time.monotonic() + HANG_S
+        while b"\r\n" not in self.buffer:
+            self._fill(end)
+        *lines, self.buffer = self.buffer.split(b"\r\n")
+        if b"PING" in lines:
+            self.send(b"PONG\r\n")
+        return lines
+
     def _bytes(self, n):
         """The payload of a message whose line is read: a time-out here would lose the line."""
         end = time.monotonic() + HANG_S

@@ -231,8 +231,8 @@ static void deposed_leader_lacks_room(void) {
         make_book(BOOK_LOG);
     while (server_stream(outsider, book->name))
         outsider++;
-    for (const uint64_t until_ms = world.now_ms + SETTLE_MS;
-         !replica_majority_is_full(server_stream(a, book->name)->group.replica);
+    for (const uint64_t until_ms = world.now_ms + SETTLE_MS; !replica_majority_refuses(
+             server_stream(a, book->name)->group.replica, &(Record){.type = RECORD_PUBLISH});
          world_run(RETRY_MS)) {
         if (world.now_ms > until_ms)
             seed_fail("the leader does not learn that its followers are full");

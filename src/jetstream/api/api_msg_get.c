@@ -7,6 +7,7 @@
 #include "jetstream/api/msg_answer.h"
 #include "jetstream/consumer/consumer_stream.h"
 #include "jetstream/message/get_options.h"
+#include "jetstream/message/large_gets.h"
 #include "jetstream/message/messages.h"
 #include "jetstream/message/msg_query.h"
 #include "jetstream/message/stream_index.h"
@@ -72,6 +73,12 @@ static void get(ApiCall *call, Stream *stream, uint64_t seq, bool no_hdr, GetWai
         stream_index_wait(stream, &waiting->wait);
         return;
     }
+    if (large_get_must_wait(stream, seq, call->reply)) {
+        waiting = waiting ? waiting : wait_new(call, stream, seq, no_hdr);
+        waiting->tries = 0;
+        large_get_wait(stream, &waiting->wait);
+        return;
+    }
     if ((!waiting || waiting->tries == 0) && !msg_answer_takes_turn(call, stream, seq)) {
         waiting = waiting ? waiting : wait_new(call, stream, seq, no_hdr);
         stream_wait_for_turn(stream, &waiting->wait);
@@ -88,6 +95,7 @@ static void get(ApiCall *call, Stream *stream, uint64_t seq, bool no_hdr, GetWai
     }
     mem_free(waiting);
     if (status == OK) {
+        large_get_count(stream, &msg);
         msg_answer_send(call, stream, &msg, no_hdr);
     } else if (status == ERR_NOT_FOUND && msg_index_get(stream->index, seq)) {
         answer_expired(call, stream);

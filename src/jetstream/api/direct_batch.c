@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "jetstream/api/direct_message.h"
+#include "jetstream/message/large_gets.h"
 #include "jetstream/stream/expired.h"
 #include "proto/headers.h"
 
@@ -18,7 +19,14 @@ enum {
     FETCH_TRIES_MAX = 8,
 };
 
-typedef enum Progress { BATCH_MORE, BATCH_DONE, BATCH_WAITS, BATCH_SEARCHES, BATCH_FAILS } Progress;
+typedef enum Progress {
+    BATCH_MORE,
+    BATCH_DONE,
+    BATCH_WAITS,
+    BATCH_SEARCHES,
+    BATCH_LACKS_MEMORY,
+    BATCH_FAILS
+} Progress;
 
 static void batch_ready(Wait *wait, WaitEnd end);
 static void batch_drained(DrainWait *drain);
@@ -99,12 +107,17 @@ static Progress send_slice(DirectBatch *batch) {
             return BATCH_SEARCHES;
         if (seq == 0)
             break;
+        if (large_get_must_wait(batch->stream, seq, batch->reply)) {
+            batch->next = batch->is_multi ? batch->next : seq;
+            return BATCH_LACKS_MEMORY;
+        }
         Status status = stream_read_unexpired(batch->stream, seq, &msg);
         if (status == ERR_AGAIN && batch->tries < FETCH_TRIES_MAX) {
             batch->next = batch->is_multi ? batch->next : seq;
             return BATCH_WAITS;
         }
         if (status == OK) {
+            large_get_count(batch->stream, &msg);
             send_one(batch, &msg);
             stored_msg_done(&msg);
         } else if (status == ERR_NOT_FOUND || status == ERR_CORRUPT ||
@@ -193,6 +206,9 @@ static void go_on(DirectBatch *batch) {
         batch->tries++;
         stream_fetch(batch->stream, batch->is_multi ? batch->seqs[batch->seq_at] : batch->next,
                      &batch->wait);
+    } else if (progress == BATCH_LACKS_MEMORY) {
+        batch->tries = 0;
+        large_get_wait(batch->stream, &batch->wait);
     } else if (progress == BATCH_SEARCHES) {
         search_next(batch);
     } else if (bus_is_congested(batch->account, batch->reply)) {

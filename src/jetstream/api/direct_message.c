@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "jetstream/api/direct_get.h"
+#include "jetstream/message/large_gets.h"
 #include "jetstream/message/stream_wait.h"
 #include "jetstream/stream/expired.h"
 #include "jetstream/stream/stream_write.h"
@@ -157,9 +158,16 @@ static void answer_missing(Api *api, Stream *stream, const DirectPick *pick, Sin
 
 static void answer(Api *api, Stream *stream, const DirectPick *pick, SingleWait *waiting) {
     StoredMsg msg;
+    if (pick->seq && large_get_must_wait(stream, pick->seq, pick->reply)) {
+        waiting = keep(stream, pick, waiting);
+        waiting->tries = 0;
+        large_get_wait(stream, &waiting->wait);
+        return;
+    }
     Status status = pick->seq ? stream_read_unexpired(stream, pick->seq, &msg) : ERR_NOT_FOUND;
 
     if (status == OK) {
+        large_get_count(stream, &msg);
         send_message(api, stream, pick->reply, &msg, pick->no_hdr, pick->as_of);
         stored_msg_done(&msg);
     } else if (status == ERR_NOT_FOUND) {

@@ -40,6 +40,12 @@ static ApiError complete(Arena *arena, ApiError error, Slice value) {
     return error;
 }
 
+ApiError api_error_no_memory(void) {
+    ApiError error = api_error(JSInsufficientResourcesErr);
+    error.text = LIT("insufficient resources: the server's memory is full");
+    return error;
+}
+
 ApiError api_error_with(Arena *arena, unsigned code, Slice value) {
     return complete(arena, api_error(code), value);
 }

@@ -33,6 +33,9 @@ ApiError api_error_with(Arena *arena, unsigned code, Slice value);
 ApiError api_error_with_both(Arena *arena, unsigned code, Slice first, Slice second);
 ApiError api_error_with_u64(Arena *arena, unsigned code, uint64_t value);
 
+/* Error 10023, with a text that names the cause. */
+ApiError api_error_no_memory(void);
+
 static inline bool api_failed(ApiError error) {
     return error.code != 0;
 }

@@ -100,6 +100,9 @@ struct JetStream {
     struct Api *api;                  /* ports and counters of this worker */
     JetStreamUsage *usage;            /* [account], of the streams at home here */
     size_t account_count;
+    struct {
+        uint64_t bytes, until_ns;
+    } large_answers;               /* of the last moments: message/large_gets.h */
     uint64_t former_failed_writes; /* of streams that have left this worker */
     uint64_t losses;         /* findings of damage in this run that no other replica can repair */
     bool lacks_room[2];      /* by Storage: catalog/meta/unfit.h */

@@ -123,6 +123,10 @@ void dup_window_expire(DupWindow *window, int64_t oldest_ns) {
         dup_window_done(window);
 }
 
+bool dup_window_has_expired(const DupWindow *window, int64_t oldest_ns) {
+    return window->len && id_at(window, window->begin)->time_ns < oldest_ns;
+}
+
 bool dup_window_find(const DupWindow *window, Slice id, int64_t oldest_ns, uint64_t *out_seq) {
     if (!window->len)
         return false;

@@ -27,6 +27,9 @@ void dup_window_done(DupWindow *window);
 /* Forgets ids older than oldest_ns. Amortised O(1); all of them go at once. */
 void dup_window_expire(DupWindow *window, int64_t oldest_ns);
 
+/* Whether that would forget any. */
+bool dup_window_has_expired(const DupWindow *window, int64_t oldest_ns);
+
 /* True when the id is there; one of several equal ones is the newest. */
 bool dup_window_find(const DupWindow *window, Slice id, int64_t oldest_ns, uint64_t *out_seq);
 

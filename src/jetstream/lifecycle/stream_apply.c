@@ -20,6 +20,7 @@
 #include "jetstream/stream/expired.h"
 #include "jetstream/stream/handoff.h"
 #include "jetstream/stream/lease_ops.h"
+#include "jetstream/stream/loss/index_rebuild.h"
 #include "jetstream/stream/loss/stream_outcome.h"
 #include "jetstream/stream/object/object_closing.h"
 #include "jetstream/stream/puback.h"
@@ -35,6 +36,7 @@
 #include "jetstream/stream/stream_subscriptions.h"
 #include "jetstream/stream/update_race.h"
 #include "journal/raft/replica.h"
+#include "journal/store_memory.h"
 
 static void apply_config(Stream *stream, const Record *record, const ProposalContext *context) {
     ApiCall *call = context ? context->pointer : NULL;
@@ -240,6 +242,7 @@ static bool apply_by_type(Stream *stream, const Entry *entry) {
         break;
     case RECORD_EXPIRE:
         republish_apply_position(stream, record->payload);
+        stream_apply_forget_ids(stream, record);
         stream_expire_completed(stream);
         break;
     case RECORD_DELETE:
@@ -391,6 +394,8 @@ static void on_fetch(JournalGroup *group, const Record *record) {
 }
 
 static ApiError refusal(Stream *stream, Status why) {
+    if (why == ERR_FULL && journal_lacks_memory(stream->js->journal, &stream->group))
+        return api_error_no_memory();
     if (why == ERR_FULL)
         return api_error(JSStorageResourcesExceededErr);
     if (why == ERR_DENIED)
@@ -420,6 +425,8 @@ static void refuse_publish(Stream *stream, Slice reply, Status why) {
     intake->is_checking |= why == ERR_FULL;
     puback_refuse(stream, reply, refusal(stream, why));
     intake->is_checking = was_checking;
+    if (why == ERR_FULL && journal_lacks_memory(stream->js->journal, &stream->group))
+        stream_forget_ids(&stream->group); /* followers that lack it cannot */
 }
 
 static void refuse_call(Stream *stream, const Record *record, ApiCall *call, Status why) {
@@ -635,6 +642,8 @@ const GroupOps stream_group_ops = {
     .rolled_back = on_rolled_back,
     .save = stream_save,
     .freeze = stream_freeze,
+    .write_index = index_rebuild_relieve_heap,
+    .forget_expired = stream_forget_ids,
     .index_files = stream_state_index_files,
     .move = stream_move,
     .load = stream_load,

@@ -8,6 +8,7 @@ jetstream_sources += files(
   'frame_entry.c',
   'frame_read.c',
   'get_options.c',
+  'large_gets.c',
   'match_scan.c',
   'moved_entry.c',
   'msg_query.c',

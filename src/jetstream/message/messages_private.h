@@ -30,6 +30,7 @@ typedef enum WaitEvent {
     FOR_SEQ,
     FOR_REPAIR,
     FOR_END_OF_HOLD,
+    FOR_MEMORY, /* large_gets.c */
     WAIT_EVENTS,
 } WaitEvent;
 
@@ -43,6 +44,7 @@ typedef struct Messages {
     struct Reread *reread;   /* stream_reread.c; NULL: no message was damaged yet */
     List waits[WAIT_EVENTS];
     Task turn_task, input_task;
+    Timer large_get_timer;
     size_t state_wait_count, lead_wait_count;
     /* Of Search. The first of searches and the first of scans take a step in each turn. */
     List searches, scans, found;

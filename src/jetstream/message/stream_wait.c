@@ -246,6 +246,7 @@ void stream_waits_init(Stream *stream) {
 void stream_end_waits(Stream *stream, WaitEnd end) {
     task_cancel(&stream->messages->turn_task);
     task_cancel(&stream->messages->input_task);
+    timer_cancel(stream->group.home, &stream->messages->large_get_timer);
     stream_end_fetch_waits(stream, end);
     for (WaitEvent event = 0; event < WAIT_EVENTS; event++)
         waits_end(waits_for(stream, event), end);

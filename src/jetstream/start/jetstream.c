@@ -141,7 +141,7 @@ static void log_report(const JetStreamOptions *options, Worker **all, const LogR
             damaged += stream->state.damaged;
             /* A stream's last entries may be lost without a trace. */
             stream->js->losses += (journal_has_damage(stream->js->journal) ||
-                                   (stream->group.rebuilt_from && stream->state.damaged)) &&
+                                   (stream->group.was_rebuilt && stream->state.damaged)) &&
                                   !stream->group.is_memory &&
                                   journal_is_only_replica(&stream->group);
             if (stream->group.is_index_file_lost && !stream->group.offline)

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/arith.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/atomic_count.h"
@@ -14,6 +15,7 @@
 #include "jetstream/stream/stream_build_private.h"
 #include "jetstream/stream/stream_parts.h"
 #include "journal/group_share.h"
+#include "journal/store_memory.h"
 #include "journal/store_space.h"
 
 enum {
@@ -149,11 +151,20 @@ static bool has_room_for_merge(const Stream *stream) {
            stream->group.merge_bytes <= journal_index_room(stream->js->journal).bytes;
 }
 
-static bool needs_index_file(const Stream *stream, uint64_t generation, uint64_t cut) {
+bool stream_build_has_many_changes(const Stream *stream, uint64_t cut) {
     const MsgIndex *index = stream->index;
     const MsgBase *base = index->base;
-    uint64_t end = msg_index_base_end(index);
-    if (base ? awaits_room(stream, generation) : cut <= end)
+    const uint64_t end = msg_index_base_end(index);
+    uint64_t changed =
+        base ? base->removed + base->edits.len + base->moved.len + base->frozen.len : 0;
+    if (cut > end)
+        changed += msg_index_count_from(index, end) - msg_index_count_from(index, cut);
+    return changed > journal_heap_changes_max(stream->js->journal);
+}
+
+static bool needs_index_file(const Stream *stream, uint64_t generation, uint64_t cut) {
+    const MsgBase *base = stream->index->base;
+    if (base ? awaits_room(stream, generation) : cut <= msg_index_base_end(stream->index))
         return false;
     if (stream->group.wants_index_file || (base && index_stack_failing(base->stack)))
         return true;
@@ -161,11 +172,7 @@ static bool needs_index_file(const Stream *stream, uint64_t generation, uint64_t
         return true;
     if (base && base->stack->len > 1 && !jetstream_has_level(stream->js, INDEX_STACK_LEVEL))
         return true; /* a single server's level was pinned: an earlier release needs one file */
-    uint64_t changed =
-        base ? base->removed + base->edits.len + base->moved.len + base->frozen.len : 0;
-    if (cut > end)
-        changed += msg_index_count_from(index, end) - msg_index_count_from(index, cut);
-    return changed > journal_inline_max(stream->js->journal);
+    return stream_build_has_many_changes(stream, cut);
 }
 
 /* The few messages above the cut stay on the heap, and so must their subjects. */
@@ -203,6 +210,7 @@ static void plan_index_file(StreamBuild *build, uint64_t generation, uint64_t cu
     build->full_count = FULL_FILE_FACTOR * journal_inline_max(stream->js->journal);
     build->is_hurried = journal_is_hurried(stream->js->journal);
     build->cipher = journal_cipher(stream->js->journal);
+    build->memory_bytes = journal_memory_room(stream->js->journal).for_merge + 1;
     if (stream->index->base)
         copy_base(build, stream->index->base);
     copy_dues(build, &parts->expiry.ttls);
@@ -281,9 +289,11 @@ static void on_written(Worker *here, OffloadJob *job) {
         char *path = index_folder_path(build->folder, build->generation);
         LOG_WARNING("index file not written",
                     "account=%.*s stream=%.*s path=%s why=%s "
-                    "next=\"no data is lost; check the disk and its free space\"",
+                    "next=\"no data is lost; %s\"",
                     SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)), path,
-                    status_text(build->status));
+                    status_text(build->status),
+                    build->status == ERR_MEMORY ? "give the server more memory"
+                                                : "check the disk and its free space");
         mem_free(path);
     } else {
         stream_state_add_layout(&build->freeze->state, build->next->stack);
@@ -296,6 +306,7 @@ static void on_written(Worker *here, OffloadJob *job) {
     if (build->status == ERR_CORRUPT && !stream_index_check_loss(stream))
         stream_repair_all(stream, "its index file is damaged");
     build->phase = build->status ? PHASE_TAKING_BACK : PHASE_CATCHING_UP;
+    build->uncarried = SIZE_MAX;
     build->slice_ended_ns = clock_mono_ns();
     worker_run_next_turn(here, &build->task);
 }
@@ -428,10 +439,23 @@ static void switch_to_new_file(StreamBuild *build) {
         parts->damaged_index_file = 0;
 }
 
+static size_t count_uncarried(const StreamBuild *build) {
+    const MsgAside *aside = build->aside;
+    return (aside->moved.len - build->moved_at) + aside->removed.len + aside->dead.len +
+           (build->stream->subjects.taken.len - build->taken_at) +
+           (aside->edited.len - build->edited_at) + (build->heap_seqs.len - build->heap_at);
+}
+
+/* However long it takes, a slice carries half as much again as has come since the last one. So the
+ * build ends under any load. */
 static void catch_up(StreamBuild *build) {
     TimeSlice slice = begin_slice(build);
+    size_t owed = minus_or_zero(count_uncarried(build), build->uncarried) / 2 * 3;
     while (carry_one(build))
-        if (!has_time(&slice)) {
+        if (owed) {
+            owed--;
+        } else if (!has_time(&slice)) {
+            build->uncarried = count_uncarried(build);
             go_on_later(build);
             return;
         }

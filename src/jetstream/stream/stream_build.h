@@ -30,6 +30,8 @@ void stream_build_leave(Stream *stream);
  * that was being written, if it has one. */
 void stream_build_on_close(Stream *stream);
 
+/* The changes below cut that lie on the heap are worth an index file. */
+bool stream_build_has_many_changes(const Stream *stream, uint64_t cut);
 /* In recovery: moves the messages below cut, a multiple of MSG_PAGE_SLOTS, from the heap to an
  * index file. They stay if that cannot be written. Blocking. */
 void stream_build_now(Stream *stream, uint64_t generation, uint64_t cut);

@@ -19,7 +19,7 @@ struct StreamBuild {
     Status status;
     Task task;
     IndexFolder folder;
-    uint64_t generation, merge_from, full_count, merge_bytes; /* as in IndexInput */
+    uint64_t generation, merge_from, full_count, merge_bytes, memory_bytes; /* as in IndexInput */
     struct DiskShare *share; /* NULL: it is not written on an offload thread */
     const struct AtomicCount *is_hurried;
     const Cipher *cipher;
@@ -51,6 +51,7 @@ struct StreamBuild {
     MsgBase *next;
     SubjectBase *next_subjects;
     size_t heap_at, moved_at, edited_at, taken_at;
+    size_t uncarried; /* after the last slice */
     Buf text;
 
     /* Progress of PHASE_TAKING_BACK. */

@@ -80,6 +80,7 @@ void stream_build_write(OffloadJob *job) {
                               .full_count = build->full_count,
                               .room = build->room.claimed ? &build->room : NULL,
                               .out_merge_bytes = &build->merge_bytes,
+                              .memory_bytes = build->memory_bytes,
                               .cookie = build,
                               .name_count = (uint32_t)build->names.len,
                               .text = text_of_name,

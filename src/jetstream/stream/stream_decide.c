@@ -9,6 +9,7 @@
 #include "jetstream/stream/stream_jump.h"
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/usage.h"
+#include "journal/store_memory.h"
 #include "journal/store_space.h"
 #include "proto/bucket.h"
 #include "proto/headers.h"
@@ -443,7 +444,10 @@ static ApiError check_server(Stream *stream, const Record *entry) {
     if (entry && stream_is_subject_full(stream, entry->subject))
         return api_error_with(stream->group.home->turn, JSStreamStoreFailedF,
                               slice_of_text(SUBJECT_IS_FULL));
-    return is_delete ? API_OK : usage_check(stream, entry);
+    if (is_delete)
+        return API_OK;
+    return journal_memory_state(stream->js->journal) == MEMORY_FULL ? api_error_no_memory()
+                                                                    : usage_check(stream, entry);
 }
 
 ApiError stream_check_server(Stream *stream, const Record *entry) {

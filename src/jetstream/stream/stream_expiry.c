@@ -223,17 +223,38 @@ void stream_expiry_arm(Stream *stream) {
     timer_set(stream->group.home, &parts->expiry.timer, clock_mono_ns() + (uint64_t)wait_ns);
 }
 
-static void propose_expire(Stream *stream, int64_t now_ns) {
+static void propose_with(Stream *stream, int64_t now_ns, uint8_t flags) {
     Buf position = {0};
     (void)stream_jump_retry(stream); /* a marker takes a sequence */
     republish_write_position(stream, &position);
-    Record draft = {.type = RECORD_EXPIRE, .time_ns = now_ns, .payload = buf_slice(&position)};
+    Record draft = {
+        .type = RECORD_EXPIRE, .flags = flags, .time_ns = now_ns, .payload = buf_slice(&position)};
     if (stream->is_replicated && jetstream_has_level(stream->js, KEEPS_TIMES_LEVEL))
-        draft.flags = RECORD_KEEPS_TIMES;
+        draft.flags |= RECORD_KEEPS_TIMES;
     ProposalContext context = {.kind = PROPOSED_EXPIRE};
     stream->parts->expiry.is_in_flight = true;
     journal_append(stream->js->journal, &stream->group, &draft, &context, true);
     buf_done(&position);
+}
+
+static void propose_expire(Stream *stream, int64_t now_ns) {
+    propose_with(stream, now_ns, 0);
+}
+
+void stream_forget_ids(JournalGroup *group) {
+    Stream *stream = (Stream *)group;
+
+    if (stream->parts->duplicates.len && stream_is_served(stream) &&
+        !stream->parts->expiry.is_in_flight && jetstream_has_level(stream->js, LIMITS_LEVEL) &&
+        dup_window_has_expired(&stream->parts->duplicates,
+                               stream_clock(stream) - stream->config->duplicate_window_ns))
+        propose_with(stream, stream_clock(stream), RECORD_FORGETS_IDS);
+}
+
+void stream_apply_forget_ids(Stream *stream, const Record *record) {
+    if (record->flags & RECORD_FORGETS_IDS)
+        dup_window_expire(&stream->parts->duplicates,
+                          record->time_ns - stream->config->duplicate_window_ns);
 }
 
 /* What expired by the wrong time is gone: replay shall see that too. Then an entry says which time

@@ -33,14 +33,16 @@ static bool read_layout(Slice *from, uint64_t version, Slice *out_layout) {
 }
 
 void stream_state_add_layout(Buf *state, const IndexStack *stack) {
-    Buf whole = {0};
+    Buf head = {0};
     if (!stack->layout_bytes.len)
         return;
     ASSERT(state->ptr[0] == VERSION_WITHOUT_LAYOUT);
-    write_version(&whole, buf_slice(&stack->layout_bytes));
-    buf_append(&whole, slice_from_at(buf_slice(state), 1));
-    buf_done(state);
-    *state = whole;
+    write_version(&head, buf_slice(&stack->layout_bytes));
+    (void)buf_reserve(state, head.len); /* in place, as a state may be large */
+    memmove(state->ptr + head.len, state->ptr + 1, state->len - 1);
+    memcpy(state->ptr, head.ptr, head.len);
+    state->len += head.len - 1;
+    buf_done(&head);
 }
 
 void stream_state_save(Stream *stream, const MessagesForm *form, Buf *out) {

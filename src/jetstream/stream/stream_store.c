@@ -8,6 +8,7 @@
 #include "jetstream/stream/stream_job.h"
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/update_race.h"
+#include "journal/store_memory.h"
 #include "proto/subject.h"
 
 void stream_remember_msg_id(Stream *stream, const PubHeaders *ask, uint64_t seq, int64_t time_ns) {
@@ -19,8 +20,11 @@ void stream_remember_msg_id(Stream *stream, const PubHeaders *ask, uint64_t seq,
     if (!ask || !ask->msg_id.len)
         return;
     buf_append(&parts->last_msg_id, ask->msg_id);
-    if (window > 0)
-        dup_window_add(&parts->duplicates, ask->msg_id, seq, time_ns);
+    if (window <= 0)
+        return;
+    dup_window_add(&parts->duplicates, ask->msg_id, seq, time_ns);
+    if (!stream->group.is_memory)
+        journal_count_state(stream->js->journal, ask->msg_id.len);
 }
 
 /* The next sequence is taken and not stored. */
@@ -44,6 +48,17 @@ static uint64_t kept_lease_of(Stream *stream, Slice subject) {
     return seq && stream_is_kept_lease(stream, seq) ? seq : 0;
 }
 
+/* A stream with few changes has their subjects in its checkpoint, and no index file for them. */
+static void count_unsaved(Stream *stream, uint64_t subjects_before, Slice subject) {
+    Journal *journal = stream->js->journal;
+    if (stream->group.is_memory)
+        return;
+    journal_count_stored(journal, 1);
+    if (stream->subjects.entry_count > subjects_before &&
+        subjects_before < journal_inline_max(journal))
+        journal_count_state(journal, subject.len);
+}
+
 bool stream_store(Stream *stream, const StoreMsg *msg, StoredMsg *out_msg) {
     StreamParts *parts = stream->parts;
     StreamState *state = &stream->state;
@@ -63,8 +78,10 @@ bool stream_store(Stream *stream, const StoreMsg *msg, StoredMsg *out_msg) {
                            .payload = msg->payload,
                            .owner = msg->owner,
                            .is_unread = is_unread(msg->payload)};
+    const uint64_t subjects_before = stream->subjects.entry_count;
     SubjectId id = subject_index_add(&stream->subjects, msg->subject);
     MsgSlot *slot = msg_index_add(stream->index, seq);
+    count_unsaved(stream, subjects_before, msg->subject);
     slot->time_ns = msg->time_ns;
     slot->size = size;
     slot->is_tombstone = pub_headers_are_tombstone(msg->ask);

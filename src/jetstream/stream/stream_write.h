@@ -40,7 +40,8 @@ void stream_take_publish(Stream *stream, const Message *message);
 bool stream_is_crowded(const Stream *stream);
 /* More is on its way to the log than shall be. */
 bool stream_is_congested(Stream *stream);
-/* On the volume (journal_delays_messages), or in the disk's queue (group_share_waits). */
+/* On the volume or in memory (journal_delays_messages), or in the disk's queue (group_share_waits).
+ */
 bool stream_waits_for_room(const Stream *stream);
 /* The entry as it would be stored; its bytes may lie in the turn's arena. */
 Record stream_draft(Stream *stream, const Message *message, const PubHeaders *ask);
@@ -186,6 +187,11 @@ void stream_expire_overdue(Stream *stream);
 void stream_log_expiry(Stream *stream);
 /* Sets the timer for what is due first. Cheap when nothing changed. */
 void stream_expiry_arm(Stream *stream);
+/* GroupOps.forget_expired. A stream forgets the ids that have left its duplicate window when it
+ * stores a message. A server without memory stores none, so there a RECORD_EXPIRE does it: all
+ * replicas must forget alike, since the window can be made longer. */
+void stream_forget_ids(JournalGroup *group);
+void stream_apply_forget_ids(Stream *stream, const Record *record);
 /* RECORD_EXPIRE was applied or refused. */
 void stream_expire_completed(Stream *stream);
 /* When seq with that slot is due, for the queue; INT64_MAX = never by TTL. Sets the flags in *size.

@@ -8,6 +8,8 @@
 enum { ENTRIES_GONE_MIN = 64 };
 /* A group prefetches for so many entries at once. */
 enum { PREVIEW_ENTRIES = 32 };
+/* With more entries to apply, a replica is catching up, and waits for memory as publishers do. */
+enum { CATCHING_UP_ENTRIES = 8192 };
 
 /* References to the bytes that the entries being applied lie in. Entries come in batches, so they
  * give theirs up together: an atomic operation costs a tenth of a small entry. */
@@ -211,6 +213,9 @@ uint64_t replica_apply(Replica *replica, uint64_t max) {
     Held held = {0};
     if (replica->notes_commits && to > replica->durable.commit)
         to = replica->durable.commit;
+    if (to > group->index_applied + CATCHING_UP_ENTRIES && !replica->is_in_steps &&
+        !group->is_retired && store_memory_window(journal->store->memory) == 0)
+        return 0; /* the next tick tries again */
     journal->work = 0;
     while (count + journal->work < max && !replica->is_gone && may_apply(replica) &&
            !replica->fetch && !group->awaits_disk && !task_is_listed(&replica->step) &&

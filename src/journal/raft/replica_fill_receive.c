@@ -379,7 +379,9 @@ static Status begin(FillReceiver *receiver) {
 
 static bool must_wait(const Replica *replica, const Record *chunk) {
     return checkpointer_lags_behind_fills(replica->journal->store) ||
-           (chunk->type == RECORD_MOVED && store_space_delays(replica->journal->store->space));
+           (chunk->type == RECORD_MOVED &&
+            (store_space_delays(replica->journal->store->space) ||
+             store_memory_stops_follower(replica->journal->store->memory, false)));
 }
 
 static Status write_chunk(FillReceiver *receiver) {

@@ -305,7 +305,8 @@ LogPosition replica_retained_floor(Replica *replica) {
     const JournalStore *store = replica->journal->store;
     ConsensusProgress members[REPLICA_MEMBERS_MAX];
     LogPosition floor = 0;
-    if (!replica->is_leading || store_space_is_full(store->space))
+    if (!replica->is_leading || store_space_is_full(store->space) ||
+        store_memory_state(store->memory) == MEMORY_FULL)
         return 0;
     replica_forget(replica, log_floor(store->log));
     size_t count = consensus_progress(replica->engine, members, REPLICA_MEMBERS_MAX);

@@ -16,7 +16,7 @@
  * replica_hold.h     appends that wait for their turn at the disk
  * replica_urgency.c  which of these can wait
  * replica_slow_disk.c  a disk that is slow, or hangs
- * replica_room.c     a disk that is full
+ * replica_room.c     a disk or memory that is full
  * replica_shown.c    what a learner may have shown to readers before a restart
  * replica_status.c   what monitoring sees of it
  * replica_state.c    a state that replaces its entries
@@ -510,8 +510,10 @@ void replica_room_on_send(const Replica *replica, ConsensusMessage *message);
 void replica_room_on_receive(ReplicaHeard *heard, const ConsensusMessage *message);
 /* With each tick. */
 void replicas_look_at_room(Journal *journal);
-/* A leader refuses messages then. */
-bool replica_majority_is_full(const Replica *replica);
+/* No majority has room for that entry, which is not small, so the leader refuses it. */
+bool replica_majority_refuses(const Replica *replica, const Record *draft);
+/* No majority has room for messages, and a follower lacks memory. */
+bool replica_has_peer_without_memory(const Replica *replica);
 /* With so many bytes uncommitted, a leader lets further messages wait. */
 bool replica_exceeds_window(const Replica *replica, uint64_t bytes);
 /* It counts as reluctant then, so its leader keeps no log for it (replica_retained_floor). */

@@ -1,4 +1,5 @@
-/* What replicas do about a volume with little room (space_budget.h).
+/* What replicas do about a volume with little room (space_budget.h), or a server with little memory
+ * (memory_budget.h).
  *
  * A follower drops appends with messages while its own publishers would wait, or when it is full;
  * the leader sends them again. A purge may wait behind such messages. So a follower takes them from
@@ -14,11 +15,16 @@
 #define NEEDED_AFTER_NS ((uint64_t)1 * NS_PER_S)
 
 /* In commit_term of a reply, which Raft uses only for votes. Any other value is a window in bytes.
- * Older releases send 0, and ignore it. */
-enum { WINDOW_UNLIMITED = 0, WINDOW_FULL = 1 };
+ * Older releases send 0, and ignore it. To 0.4.0, WINDOW_NO_MEMORY is a tiny window. */
+enum { WINDOW_UNLIMITED = 0, WINDOW_FULL = 1, WINDOW_NO_MEMORY = 2, WINDOW_BYTES_MIN = 3 };
 
 static const StoreSpace *space_of(const Replica *replica) {
     return replica->journal->store->space;
+}
+
+static bool is_full(const Journal *journal) {
+    return store_space_is_full(journal->store->space) ||
+           journal_memory_state(journal) == MEMORY_FULL;
 }
 
 static bool is_reply(const ConsensusMessage *message) {
@@ -44,12 +50,16 @@ static bool has_majority(const Replica *replica, MemberTest *passes, uint64_t by
 
 /* --- a follower --- */
 
+static bool is_message(const Record *record) {
+    return record->type == RECORD_PUBLISH || record_type_is_batch(record->type) ||
+           record->type == RECORD_COPY;
+}
+
 static bool has_messages(const Replica *replica) {
     for (size_t i = 0; i < replica->received.len; i++) {
         Record record;
         if (record_parse_trusted(replica->received.at[i], &record, &(size_t){0}) == OK &&
-            (record.type == RECORD_PUBLISH || record_type_is_batch(record.type) ||
-             record.type == RECORD_COPY) &&
+            is_message(&record) &&
             !(record_is_delete(&record) && store_space_admits(space_of(replica), &record, true)))
             return true;
     }
@@ -67,12 +77,23 @@ static bool is_needed(const Replica *replica) {
             replica->journal->home->now_ns - replica->full_since_ns >= NEEDED_AFTER_NS);
 }
 
+static bool lacks_memory(Replica *replica) {
+    const StoreMemory *memory = replica->journal->store->memory;
+    if (!store_memory_stops_follower(memory, false) || !has_messages(replica))
+        return false;
+    if (!replica->full_since_ns)
+        replica->full_since_ns = replica->journal->home->now_ns;
+    return store_memory_stops_follower(memory, is_needed(replica));
+}
+
 bool replica_lacks_room(Replica *replica, size_t bytes) {
     const StoreSpace *space = space_of(replica);
-    if (!store_space_is_full(space)) {
+    if (bytes && lacks_memory(replica))
+        return true;
+    if (!is_full(replica->journal))
         replica->full_since_ns = 0;
+    if (!store_space_is_full(space))
         return bytes && store_space_delays(space) && has_messages(replica);
-    }
     const SpaceBudget budget = store_space_budget(space);
     const uint64_t room = log_room(replica->journal->store->log);
     if (bytes == 0 || !has_messages(replica) ||
@@ -84,8 +105,7 @@ bool replica_lacks_room(Replica *replica, size_t bytes) {
 }
 
 bool replica_is_full_and_behind(const Replica *replica) {
-    return store_space_is_full(space_of(replica)) &&
-           replica->contact.commit > replica_tail_last(&replica->tail);
+    return is_full(replica->journal) && replica->contact.commit > replica_tail_last(&replica->tail);
 }
 
 void replica_room_on_send(const Replica *replica, ConsensusMessage *message) {
@@ -94,18 +114,22 @@ void replica_room_on_send(const Replica *replica, ConsensusMessage *message) {
     const SpaceBudget budget = store_space_budget(space_of(replica));
     /* A quiet follower takes it back only when a tick sees the change, so a tick must know it. */
     const bool can_take_back = !replica->quiet.is_quiet || replica->journal->was_full;
-    if (can_take_back && store_space_is_full(space_of(replica)))
-        message->commit_term = WINDOW_FULL;
-    else if (log_room(replica->journal->store->log) < budget.window_below)
-        message->commit_term = budget.window;
+    uint64_t window = store_memory_window(replica->journal->store->memory);
+    if (log_room(replica->journal->store->log) < budget.window_below && budget.window < window)
+        window = budget.window;
+    if (can_take_back && is_full(replica->journal))
+        message->commit_term =
+            store_space_is_full(space_of(replica)) ? WINDOW_FULL : WINDOW_NO_MEMORY;
+    else if (window != UINT64_MAX)
+        message->commit_term = window > WINDOW_BYTES_MIN ? window : WINDOW_BYTES_MIN;
 }
 
 /* A follower that is awake calls its leader, and tells the news in its reply to a heartbeat. */
 void replicas_look_at_room(Journal *journal) {
-    const bool is_full = store_space_is_full(journal->store->space);
-    if (is_full == journal->was_full)
+    const bool is_full_now = is_full(journal);
+    if (is_full_now == journal->was_full)
         return;
-    journal->was_full = is_full;
+    journal->was_full = is_full_now;
     LIST_FOR_EACH(link, &journal->replicas) {
         Replica *replica = CONTAINER_OF(link, Replica, link);
         if (replica->quiet.is_quiet && !replica->is_leading)
@@ -126,7 +150,7 @@ static uint64_t window_of(const Replica *replica, uint64_t member) {
 }
 
 static bool is_within(uint64_t window, uint64_t bytes) {
-    return window == WINDOW_UNLIMITED || (window != WINDOW_FULL && bytes < window);
+    return window == WINDOW_UNLIMITED || (window >= WINDOW_BYTES_MIN && bytes < window);
 }
 
 /* Spares the usual publish a call of the engine. */
@@ -159,11 +183,25 @@ static bool takes_more_now(const Replica *replica, uint64_t member, uint64_t byt
            (member == replica->id || progress_of(replica, member).durable >= replica->committed);
 }
 
-bool replica_majority_is_full(const Replica *replica) {
+static bool majority_is_full(const Replica *replica) {
     return !is_within_all_windows(replica, 0) && !has_majority(replica, takes_more_soon, 0);
+}
+
+bool replica_has_peer_without_memory(const Replica *replica) {
+    for (size_t i = 0; replica->is_leading && i < replica->contact.heard.len; i++)
+        if (replica->contact.heard.at[i].window == WINDOW_NO_MEMORY)
+            return majority_is_full(replica);
+    return false;
+}
+
+/* A change of a config may be what frees memory, and a reader needs its consumer. */
+bool replica_majority_refuses(const Replica *replica, const Record *draft) {
+    return majority_is_full(replica) &&
+           (is_message(draft) || draft->type == RECORD_BLOB || draft->type == RECORD_TRANSACTION ||
+            !replica_has_peer_without_memory(replica));
 }
 
 bool replica_exceeds_window(const Replica *replica, uint64_t bytes) {
     return !is_within_all_windows(replica, bytes) &&
-           !has_majority(replica, takes_more_now, bytes) && !replica_majority_is_full(replica);
+           !has_majority(replica, takes_more_now, bytes) && !majority_is_full(replica);
 }

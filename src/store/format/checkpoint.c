@@ -31,6 +31,7 @@ enum {
     CHECKPOINT_VERSION_REPLICAS = 2, /* added to both */
     CHECKPOINT_VERSION_MAX = 4,
     ENTRY_MAGIC = 0x45435748,
+    LARGE_STATE_BYTES = 4096,
 };
 static const char MAGIC[8] = {'H', 'W', 'C', 'H', 'E', 'C', 'K', 'P'};
 
@@ -54,7 +55,8 @@ struct CheckpointWriter {
     uint32_t entry_count;
     bool has_replicas;
     const Cipher *cipher; /* NULL: not encrypted */
-    Buf first, rest;      /* the catalog's entry, the others */
+    /* The entries: first the catalog's, then in turns small pieces together and a large state. */
+    VEC(Buf) parts;
 };
 
 static size_t padding(uint64_t len) {
@@ -67,6 +69,8 @@ CheckpointWriter *checkpoint_begin(const char *dir, uint64_t generation) {
     CheckpointWriter *writer = mem_zalloc(sizeof *writer);
     writer->dir = mem_copy(dir, strlen(dir));
     writer->generation = generation;
+    vec_push(&writer->parts, (Buf){0});
+    vec_push(&writer->parts, (Buf){0});
     return writer;
 }
 
@@ -74,8 +78,12 @@ void checkpoint_encrypt(CheckpointWriter *writer, const Cipher *cipher) {
     writer->cipher = cipher;
 }
 
-void checkpoint_add(CheckpointWriter *writer, uint32_t group, uint64_t index, Slice state) {
-    static const char zeros[8];
+static Buf *last_part(const CheckpointWriter *writer) {
+    return &writer->parts.at[writer->parts.len - 1];
+}
+
+/* Returns the part in which the state is to follow. */
+static Buf *add_head(CheckpointWriter *writer, uint32_t group, uint64_t index, Slice state) {
     EntryHead head = {
         .magic = ENTRY_MAGIC,
         .group = group,
@@ -84,58 +92,96 @@ void checkpoint_add(CheckpointWriter *writer, uint32_t group, uint64_t index, Sl
         .state_checksum = hash_checksum(state.ptr, state.len),
     };
     head.head_checksum = hash_checksum(&head, offsetof(EntryHead, head_checksum));
-    Buf *to = group == 0 ? &writer->first : &writer->rest;
+    Buf *to = group == 0 ? &writer->parts.at[0] : last_part(writer);
     buf_append_bytes(to, &head, sizeof head);
-    buf_append(to, state);
-    buf_append_bytes(to, zeros, padding(state.len));
     writer->entry_count++;
     writer->has_replicas |= group == CHECKPOINT_REPLICAS;
+    return to;
+}
+
+static void add_padding(Buf *to, uint64_t state_len) {
+    static const char zeros[8];
+    buf_append_bytes(to, zeros, padding(state_len));
+}
+
+void checkpoint_add(CheckpointWriter *writer, uint32_t group, uint64_t index, Slice state) {
+    Buf *to = add_head(writer, group, index, state);
+    buf_append(to, state);
+    add_padding(to, state.len);
+}
+
+void checkpoint_take(CheckpointWriter *writer, uint32_t group, uint64_t index, Buf *state) {
+    if (group == 0 || state->len < LARGE_STATE_BYTES) {
+        checkpoint_add(writer, group, index, buf_slice(state));
+        buf_done(state);
+        return;
+    }
+    (void)add_head(writer, group, index, buf_slice(state));
+    vec_push(&writer->parts, *state);
+    vec_push(&writer->parts, (Buf){0});
+    add_padding(last_part(writer), state->len);
+    *state = (Buf){0};
 }
 
 void checkpoint_abandon(CheckpointWriter *writer) {
     if (writer == NULL)
         return;
-    buf_done(&writer->first);
-    buf_done(&writer->rest);
+    for (size_t i = 0; i < writer->parts.len; i++)
+        buf_done(&writer->parts.at[i]);
+    vec_done(&writer->parts);
     mem_free(writer->dir);
     mem_free(writer);
 }
 
-/* body in place, with a CipherHead before it. */
-static Status encrypt(const CheckpointWriter *writer, Slice body, CipherHead *out_head) {
+/* The parts in place; a CipherHead is to stand before them. */
+static Status encrypt(const CheckpointWriter *writer, CipherHead *out_head) {
     CipherStream *stream;
     Status status = cipher_head_new(writer->cipher, writer->generation, out_head);
     if (status == OK)
         status = cipher_stream_open(writer->cipher, CIPHER_CHECKPOINT, out_head, &stream);
     if (status != OK)
         return status;
-    cipher_stream_apply(stream, 0, (char *)(uintptr_t)body.ptr, body.ptr, body.len);
+    for (size_t i = 0, at = 0; i < writer->parts.len; at += writer->parts.at[i++].len) {
+        const Buf *part = &writer->parts.at[i];
+        if (part->len)
+            cipher_stream_apply(stream, at, part->ptr, part->ptr, part->len);
+    }
     cipher_stream_free(stream);
     return OK;
 }
 
-static uint64_t sum_of(Slice before, Slice body) {
-    if (before.len == 0)
-        return hash_checksum(body.ptr, body.len);
+typedef VEC(struct iovec) Pieces;
+
+/* pieces: the head, and all that follows it. */
+static void complete_head(FileHead *head, const Pieces *pieces) {
     HashSum *sum = hash_sum_new();
     hash_sum_begin(sum);
-    hash_sum_add(sum, before.ptr, before.len);
-    hash_sum_add(sum, body.ptr, body.len);
-    uint64_t result = hash_sum_end(sum);
+    head->file_bytes = sizeof *head;
+    for (size_t i = 1; i < pieces->len; i++) {
+        hash_sum_add(sum, pieces->at[i].iov_base, pieces->at[i].iov_len);
+        head->file_bytes += pieces->at[i].iov_len;
+    }
+    head->body_checksum = hash_sum_end(sum);
     hash_sum_free(sum);
-    return result;
+    memcpy(head->magic, MAGIC, sizeof MAGIC);
+    head->head_checksum = hash_checksum(head, offsetof(FileHead, head_checksum));
+}
+
+static Status write_pieces(const char *path, const Pieces *pieces) {
+    DiskFile *file;
+    Status status = disk_open(path, DISK_WRITE | DISK_CREATE | DISK_TRUNCATE, &file);
+    if (status != OK)
+        return status;
+    status = disk_write(file, pieces->at, (int)pieces->len, 0);
+    if (status == OK)
+        status = disk_sync(file);
+    disk_close(file);
+    return status;
 }
 
 static Status write_file(CheckpointWriter *writer, LogPosition floor, const char *path) {
-    buf_append(&writer->first, buf_slice(&writer->rest));
-    buf_done(&writer->rest);
-    Slice body = buf_slice(&writer->first), before = {0};
     CipherHead cipher_head;
-    Status status = OK;
-    if (writer->cipher) {
-        status = encrypt(writer, body, &cipher_head);
-        before = slice_from((const char *)&cipher_head, sizeof cipher_head);
-    }
+    Status status = writer->cipher ? encrypt(writer, &cipher_head) : OK;
     if (status != OK)
         return status;
     FileHead head = {
@@ -144,26 +190,17 @@ static Status write_file(CheckpointWriter *writer, LogPosition floor, const char
         .entry_count = writer->entry_count,
         .generation = writer->generation,
         .floor = floor,
-        .file_bytes = sizeof head + before.len + body.len,
-        .body_checksum = sum_of(before, body),
     };
-    memcpy(head.magic, MAGIC, sizeof MAGIC);
-    head.head_checksum = hash_checksum(&head, offsetof(FileHead, head_checksum));
-
-    DiskFile *file;
-    status = disk_open(path, DISK_WRITE | DISK_CREATE | DISK_TRUNCATE, &file);
-    if (status != OK)
-        return status;
-    struct iovec parts[3] = {{&head, sizeof head}};
-    int count = 1;
-    if (before.len)
-        parts[count++] = (struct iovec){&cipher_head, sizeof cipher_head};
-    if (body.len)
-        parts[count++] = (struct iovec){(void *)(uintptr_t)body.ptr, body.len};
-    status = disk_write(file, parts, count, 0);
-    if (status == OK)
-        status = disk_sync(file);
-    disk_close(file);
+    Pieces pieces = {0};
+    vec_push(&pieces, ((struct iovec){&head, sizeof head}));
+    if (writer->cipher)
+        vec_push(&pieces, ((struct iovec){&cipher_head, sizeof cipher_head}));
+    for (size_t i = 0; i < writer->parts.len; i++)
+        if (writer->parts.at[i].len)
+            vec_push(&pieces, ((struct iovec){writer->parts.at[i].ptr, writer->parts.at[i].len}));
+    complete_head(&head, &pieces);
+    status = write_pieces(path, &pieces);
+    vec_done(&pieces);
     return status;
 }
 

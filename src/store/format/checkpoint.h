@@ -29,6 +29,8 @@ void checkpoint_encrypt(CheckpointWriter *writer, const Cipher *cipher);
 #define CHECKPOINT_TRACES (UINT32_MAX - 1)
 /* Copies state. */
 void checkpoint_add(CheckpointWriter *writer, uint32_t group, uint64_t index, Slice state);
+/* Takes the bytes of state, and leaves it empty. A large one is not copied. */
+void checkpoint_take(CheckpointWriter *writer, uint32_t group, uint64_t index, Buf *state);
 /* Blocking (offload): writes, syncs, renames, syncs the directory, removes all but the two newest.
  * Frees writer. floor: no entry before it is lacking in the states. *out_older_floor = that of the
  * older of the two that now exist (0 when there is only one). */

@@ -158,6 +158,30 @@ static void an_encrypted_one_is_refused_without_its_key_and_stays(void **state) 
     buf_done(&loaded.text);
 }
 
+static void large_states_that_were_taken_are_loaded_like_copied_ones(void **state) {
+    (void)state;
+    CheckpointWriter *writer = checkpoint_begin(dir, 1);
+    Buf expected = {0};
+
+    checkpoint_encrypt(writer, cipher);
+    each(&expected, 0, 1, LIT("catalogue"));
+    for (uint32_t group = 1; group <= 200; group++) {
+        Buf bytes = {0};
+        while (bytes.len < (group % 3 ? 5000 + group : group))
+            buf_append_char(&bytes, (char)('a' + (bytes.len + group) % 26));
+        each(&expected, group, group, buf_slice(&bytes));
+        checkpoint_take(writer, group, group, &bytes);
+        assert_int_equal(bytes.len, 0);
+    }
+    checkpoint_add(writer, 0, 1, LIT("catalogue"));
+    assert_int_equal(checkpoint_finish(writer, 1, &(LogPosition){0}), OK);
+    Loaded loaded = load();
+    assert_int_equal(loaded.status, OK);
+    assert_string_equal(loaded.text.ptr, buf_text(&expected));
+    buf_done(&loaded.text);
+    buf_done(&expected);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(there_is_none_at_first, rig_make_dir, rig_remove_dir),
@@ -169,6 +193,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(with_all_damaged_what_is_intact_of_the_newest_is_given,
                                         rig_make_dir, rig_remove_dir),
         cmocka_unit_test_setup_teardown(an_encrypted_one_is_refused_without_its_key_and_stays,
+                                        rig_make_dir, rig_remove_dir),
+        cmocka_unit_test_setup_teardown(large_states_that_were_taken_are_loaded_like_copied_ones,
                                         rig_make_dir, rig_remove_dir),
         cmocka_unit_test_setup_teardown(damage_to_the_only_one_leaves_none, rig_make_dir,
                                         rig_remove_dir),

@@ -124,6 +124,7 @@ enum {
 /* Record.flags of RECORD_EXPIRE. */
 enum {
     RECORD_KEEPS_TIMES = 0x01, /* if the clock goes back by it, that may be undone (clock_step.h) */
+    RECORD_FORGETS_IDS = 0x02, /* message ids outside the duplicate window go; LIMITS_LEVEL */
 };
 
 /* Record.flags of RECORD_BLOB. */

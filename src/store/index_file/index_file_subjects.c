@@ -4,6 +4,8 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/sort.h"
+#include "io/io_memory.h"
+#include "io/memory_use.h"
 #include "store/index_file/index_columns.h"
 #include "store/index_file/index_file_merge.h"
 #include "store/index_file/index_table.h"
@@ -25,8 +27,12 @@ typedef struct Source {
     IndexFileScan scan;
 } Source;
 
+/* What a pass over the sources makes. */
+typedef enum Pass { PASS_TEXTS = 1, PASS_STATES = 2 /* and the ordinals */, PASS_BOTH = 3 } Pass;
+
 typedef struct Subjects {
     IndexFileMerge *merge;
+    Pass pass;
     VEC(Loss) losses;        /* by ordinal */
     Map64 lasts;             /* ordinal -> its last live message, if that has an edit */
     IndexFileSubject *added; /* by name: its new messages */
@@ -205,9 +211,11 @@ static void begin_sources(Subjects *subjects) {
                subjects->losses.at[at].ordinal < base->levels[l].first_ordinal)
             at++;
         subjects->sources[l].at = at;
+        index_file_scan_done(&subjects->sources[l].scan);
         index_file_scan_begin(&subjects->sources[l].scan, base->levels[l].file, (Slice){0});
         advance(subjects, l);
     }
+    subjects->sources[base->len].at = 0;
     advance(subjects, base->len);
 }
 
@@ -315,7 +323,11 @@ static void merge_one(Subjects *subjects, uint64_t found, Slice text) {
                             entry.subject.count == before.subject.count;
     if (is_as_kept || (entry.subject.count == 0 && entry.follows.replaces == NONE))
         return;
-    const uint32_t ordinal = index_table_add(&subjects->table, text, &entry);
+    if (subjects->pass & PASS_TEXTS)
+        index_table_add_text(&subjects->table, text);
+    if (!(subjects->pass & PASS_STATES))
+        return;
+    const uint32_t ordinal = index_table_add_state(&subjects->table, &entry);
     for (size_t l = merge->kept; l < len; l++)
         if (found >> l & 1)
             merge->of_merged[subjects->sources[l].number - first_merged] = ordinal;
@@ -323,8 +335,10 @@ static void merge_one(Subjects *subjects, uint64_t found, Slice text) {
         merge->of_name[name] = ordinal;
 }
 
-static void merge_all(Subjects *subjects) {
+static void merge_all(Subjects *subjects, Pass pass) {
     Slice text = {0};
+    subjects->pass = pass;
+    begin_sources(subjects);
     for (uint64_t found;
          subjects->merge->out->status == OK && (found = find_least(subjects, &text));) {
         merge_one(subjects, found, text);
@@ -341,8 +355,8 @@ static uint64_t count_max(const Subjects *subjects) {
     const uint32_t first_merged = base->levels[merge->kept].first_ordinal;
     uint64_t count = (uint64_t)merge->in->name_count + base->ordinal_count - first_merged, lost = 0;
 
-    for (size_t word = 0; !merge->kept && base->stale && word <= base->ordinal_count / 64; word++)
-        count -= bits_count(base->stale[word]);
+    if (!merge->kept)
+        count -= index_stack_stale_count(base);
     for (size_t i = 0; i < subjects->losses.len; i++) {
         const Loss *loss = &subjects->losses.at[i];
         IndexFileSubject subject;
@@ -357,14 +371,35 @@ static uint64_t count_max(const Subjects *subjects) {
     return count;
 }
 
+/* Its pages are touched at once, so that the process's size shows them. */
+static void make_ordinals(IndexFileMerge *merge) {
+    const uint32_t entries =
+        merge->base->ordinal_count - merge->base->levels[merge->kept].first_ordinal;
+
+    merge->of_merged_bytes = ((size_t)entries + 1) * sizeof *merge->of_merged;
+    merge->of_merged = (void *)io_memory_new(merge->of_merged_bytes);
+    memset(merge->of_merged, 0, merge->of_merged_bytes);
+    merge->of_name = mem_zalloc(((size_t)merge->in->name_count + 1) * sizeof *merge->of_name);
+}
+
 static void write_subjects(void *cookie) {
     Subjects *subjects = cookie;
+    IndexFileMerge *merge = subjects->merge;
 
     find_losses(subjects);
     find_lasts(subjects);
-    index_table_begin(&subjects->table, subjects->merge->out, count_max(subjects));
-    begin_sources(subjects);
-    merge_all(subjects);
+    index_table_begin(&subjects->table, merge->out, count_max(subjects));
+    if (!merge->claimed) {
+        make_ordinals(merge);
+        merge_all(subjects, PASS_BOTH);
+        return;
+    }
+    memory_unclaim(merge->claimed);
+    merge->claimed = 0;
+    merge_all(subjects, PASS_TEXTS);
+    index_table_end_texts(&subjects->table);
+    make_ordinals(merge);
+    merge_all(subjects, PASS_STATES);
 }
 
 void index_file_merge_subjects(IndexFileMerge *merge) {

@@ -38,7 +38,8 @@ typedef struct Model {
     Key *keys;
     uint32_t key_count;
     uint64_t last_seq, generation, merge_from, full_count;
-    uint64_t gap; /* now and then between two sequences */
+    uint64_t memory_per_entry; /* for merges, beside that for the names; 0 = any */
+    uint64_t gap;              /* now and then between two sequences */
     IndexStack *stack;
     VEC(uint32_t) names;
     VEC(size_t) pages; /* where the new ones begin in known */
@@ -217,6 +218,12 @@ static void fill_page(void *cookie, size_t p, IndexFileFill *page) {
     }
 }
 
+static uint64_t memory_of(const Model *model) {
+    if (!model->memory_per_entry || !model->stack)
+        return 0;
+    return 64 * model->names.len + model->memory_per_entry * model->stack->ordinal_count + 1;
+}
+
 static Status write_with(Model *model, Slice (*text)(void *cookie, uint32_t name)) {
     IndexStack *next;
     IndexFileSegment old = {.segment = 1};
@@ -236,6 +243,7 @@ static Status write_with(Model *model, Slice (*text)(void *cookie, uint32_t name
                               .base_segment_count = 1,
                               .merge_from = model->merge_from,
                               .full_count = model->full_count,
+                              .memory_bytes = memory_of(model),
                               .cookie = model,
                               .name_count = (uint32_t)model->names.len,
                               .text = text,
@@ -431,6 +439,7 @@ static void a_stack_has_what_the_model_has(void **state) {
         if (seed % 3 == 0)
             model.gap = 1ull << 31;
         model.full_count = seed % 2 ? 100 : 0;
+        model.memory_per_entry = seed % 4 < 2 ? 8 : 0; /* large merges take two passes */
         add_many(&model, 3000);
         for (int generation = 0; generation < 14; generation++) {
             model.merge_from = rand_below(&model.rand, 10) ? UINT64_MAX : model.generation;
@@ -491,6 +500,23 @@ static void full_files_stay_until_they_are_too_many_or_mostly_removed(void **sta
     }
     for (size_t i = 0; i < model.written * 2 / 3; i++)
         remove_at(&model, i);
+    write_stack(&model);
+    assert_int_equal(model.stack->len, 1);
+    check_all(&model);
+    model_done(&model);
+}
+
+static void a_merge_without_memory_is_put_off(void **state) {
+    Model model = model_new(1, 5000);
+    model.memory_per_entry = 1;
+    for (int generation = 0; generation < 4; generation++) {
+        add_many(&model, 2000);
+        write_stack(&model);
+    }
+    assert_int_equal(model.stack->len, 4);
+    check_all(&model);
+    model.memory_per_entry = 8;
+    add_many(&model, 2000);
     write_stack(&model);
     assert_int_equal(model.stack->len, 1);
     check_all(&model);
@@ -822,6 +848,7 @@ int main(void) {
         TEST(a_stack_has_what_the_model_has),
         TEST(a_checkpoint_costs_what_has_changed),
         TEST(full_files_stay_until_they_are_too_many_or_mostly_removed),
+        TEST(a_merge_without_memory_is_put_off),
         TEST(files_are_merged_on_demand),
         TEST(files_stay_small_and_quick_while_subjects_come_and_go),
         TEST(an_index_file_without_messages_is_one),

@@ -2,6 +2,7 @@
  * was counted. */
 #include "base/mem.h"
 #include "io/io_memory.h"
+#include "io/memory_use.h"
 #include "store/index_file/index_file_merge.h"
 #include "store/index_file/index_handle.h"
 
@@ -308,18 +309,13 @@ static Status verify_merged(const IndexFileMerge *merge) {
 
 static void write_body(IndexFileMerge *merge) {
     static const char zeros[INDEX_FILE_SLACK + 8];
-    const uint32_t entries =
-        merge->base->ordinal_count - merge->base->levels[merge->kept].first_ordinal;
-    const size_t of_merged_bytes = ((size_t)entries + 1) * sizeof *merge->of_merged;
     IndexFileWriter *out = merge->out;
     IndexFileFill *page = mem_alloc(sizeof *page);
 
-    merge->of_merged = (void *)io_memory_new(of_merged_bytes);
-    merge->of_name = mem_alloc(((size_t)merge->in->name_count + 1) * sizeof *merge->of_name);
     index_file_merge_subjects(merge);
     forget_merged(merge);
     write_messages(merge, page);
-    io_memory_free((void *)merge->of_merged, of_merged_bytes);
+    io_memory_free((void *)merge->of_merged, merge->of_merged_bytes);
     mem_free(merge->of_name);
     write_dues(merge);
     index_writer_put(out, zeros, INDEX_FILE_SLACK + (-index_writer_position(out) & 7));
@@ -328,23 +324,34 @@ static void write_body(IndexFileMerge *merge) {
     mem_free(page);
 }
 
-Status index_file_write(const char *path, const IndexInput *input, size_t kept) {
-    static const IndexStack none;
-    IndexFileWriter out;
-    IndexFileMerge merge = {
-        .in = input, .out = &out, .base = input->base ? input->base : &none, .kept = kept};
-
-    merge.start = index_stack_end(merge.base, kept);
-    Status status = verify_merged(&merge);
+static Status write_file(IndexFileMerge *merge, const char *path) {
+    Status status = verify_merged(merge);
     if (status == OK)
         status = index_handle_keep_open(path); /* a failed checkpoint's generation is used again */
     if (status == OK)
-        status = index_writer_open(path, input->cipher, &out);
+        status = index_writer_open(path, merge->in->cipher, merge->out);
     if (status != OK)
         return status;
-    out.is_hurried = input->is_hurried;
-    write_body(&merge);
-    index_lookup_done(&merge.lookup);
-    forget_merged(&merge);
-    return index_writer_finish(&out, input->folder.dir, path);
+    merge->out->is_hurried = merge->in->is_hurried;
+    write_body(merge);
+    index_lookup_done(&merge->lookup);
+    forget_merged(merge);
+    return index_writer_finish(merge->out, merge->in->folder.dir, path);
+}
+
+Status index_file_write(const char *path, const IndexInput *input, IndexMergePlan plan) {
+    static const IndexStack none;
+    IndexFileWriter out;
+    IndexFileMerge merge = {.in = input,
+                            .out = &out,
+                            .base = input->base ? input->base : &none,
+                            .kept = plan.kept,
+                            .claimed = plan.claimed};
+
+    merge.start = index_stack_end(merge.base, plan.kept);
+    if (merge.claimed)
+        memory_claim(merge.claimed);
+    const Status status = write_file(&merge, path);
+    memory_unclaim(merge.claimed);
+    return status;
 }

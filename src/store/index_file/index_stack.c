@@ -161,6 +161,13 @@ void index_stack_free(IndexStack *stack) {
     mem_free(stack);
 }
 
+uint64_t index_stack_stale_count(const IndexStack *stack) {
+    uint64_t count = 0;
+    for (size_t word = 0; stack->stale && word <= stack->ordinal_count / 64; word++)
+        count += bits_count(stack->stale[word]);
+    return count;
+}
+
 bool index_stack_has_file(const IndexStack *stack, uint64_t generation) {
     for (size_t l = 0; l < stack->len; l++)
         if (stack->layout.files.at[l] == generation)

@@ -55,6 +55,8 @@ MUST_CHECK Status index_stack_on(const IndexStack *lower, IndexFile *newest, Ind
 /* NULL-safe. */
 void index_stack_free(IndexStack *stack);
 
+/* O(ordinals / 64). */
+uint64_t index_stack_stale_count(const IndexStack *stack);
 bool index_stack_has_file(const IndexStack *stack, uint64_t generation);
 /* The generation of the oldest file that index_file_is_failing; 0 = none. */
 uint64_t index_stack_failing(const IndexStack *stack);

@@ -14,6 +14,9 @@
 enum { PATCH_WEIGHT = 32 };
 /* About the most that a message or a subject takes in a file, beside the text. */
 enum { BYTES_PER_WEIGHT = 24 };
+/* The memory of a merge, about: for each name of the input; for each subject in the new hash; for
+ * each entry of the merged files; for all that a subject takes if there is only one pass. */
+enum { NAME_MEMORY = 64, HASH_MEMORY = 8, ENTRY_MEMORY = 4, ONE_PASS_MEMORY = 24 };
 
 /* The new file links a subject's first new message to the older ones, so an edit that says no more
  * is not needed. */
@@ -114,6 +117,23 @@ static uint64_t room_for_merge(const IndexInput *in) {
     return free_bytes < in->room->bytes ? free_bytes : in->room->bytes;
 }
 
+static uint64_t memory_for_merge(const IndexInput *in) {
+    return in->memory_bytes
+               ? minus_or_zero(in->memory_bytes, (uint64_t)in->name_count * NAME_MEMORY)
+               : UINT64_MAX;
+}
+
+static uint64_t entries_from(const IndexStack *base, size_t level) {
+    return base->ordinal_count - base->levels[level].first_ordinal;
+}
+
+/* In two passes. Only a merge of all files leaves the stale entries out of its hash. */
+static uint64_t estimate_memory(const IndexStack *base, size_t kept) {
+    const uint64_t entries = entries_from(base, kept);
+    const uint64_t hash = (entries - (kept ? 0 : index_stack_stale_count(base))) * HASH_MEMORY;
+    return hash > entries * ENTRY_MEMORY ? hash : entries * ENTRY_MEMORY;
+}
+
 /* A long merge delays the next checkpoint, while the heap and the log that a start reads grow. Only
  * a stream with many subjects gains enough from it, as it has fewer files to ask. */
 static bool is_full(const IndexInput *in, const IndexFile *file) {
@@ -144,8 +164,9 @@ static size_t count_kept(const IndexInput *in, const IndexPatch *patch) {
         const uint64_t changed = removed + PATCH_WEIGHT * (part.edits.len + part.moves.len);
 
         all_changed += changed;
-        const bool is_due =
-            is_full(in, file) ? all_changed >= later + weight - removed : later + changed >= weight;
+        const bool is_due = (is_full(in, file) ? all_changed >= later + weight - removed
+                                               : later + changed >= weight) &&
+                            estimate_memory(base, l) <= memory_for_merge(in);
         const bool is_forced = base->layout.files.at[l] >= merge_from;
         const uint64_t own = estimate_level(in, l, removed);
         bytes += own;
@@ -180,21 +201,33 @@ static size_t plan(const IndexInput *in, IndexLayout *layout) {
     return kept;
 }
 
+/* One pass is faster, but it must leave most of the memory to the publishers. A small merge that
+ * cannot be put off fits into what the server keeps free. */
+static Status plan_memory(const IndexInput *in, IndexMergePlan *merge) {
+    enum { SMALL_BYTES = 4 * 1024 * 1024 };
+    const uint64_t room = memory_for_merge(in), bytes = estimate_memory(in->base, merge->kept);
+
+    if (entries_from(in->base, merge->kept) * ONE_PASS_MEMORY > room / 2)
+        merge->claimed = bytes;
+    return bytes <= room || bytes <= SMALL_BYTES ? OK : ERR_MEMORY;
+}
+
 Status index_stack_write(const IndexInput *input, IndexStack **out_stack) {
     IndexLayout layout = {0};
     IndexFile *file;
     Status status = input->base ? index_try_blocking(read_kept, (void *)(uintptr_t)input) : OK;
     if (status != OK)
         return status;
-    const size_t kept = input->base ? plan(input, &layout) : 0;
+    IndexMergePlan merge = {.kept = input->base ? plan(input, &layout) : 0};
     char *path = index_folder_path(input->folder, input->generation);
 
-    layout.files.at[kept] = input->generation;
-    layout.files.len = kept + 1;
-    status =
-        input->folder.store_dir ? index_positions_remove(input->folder, input->generation) : OK;
+    layout.files.at[merge.kept] = input->generation;
+    layout.files.len = merge.kept + 1;
+    status = input->base ? plan_memory(input, &merge) : OK;
+    if (status == OK && input->folder.store_dir)
+        status = index_positions_remove(input->folder, input->generation);
     if (status == OK)
-        status = index_file_write(path, input, kept);
+        status = index_file_write(path, input, merge);
     if (status == OK)
         status = index_folder_open(input->folder, input->generation, input->cipher,
                                    &(IndexCheck){UINT64_MAX}, &file);

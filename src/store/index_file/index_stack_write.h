@@ -34,6 +34,7 @@ typedef struct IndexInput {
     uint64_t full_count; /* growth alone does not merge a file of so many messages; 0 = no limit */
     const IndexRoom *room;     /* NULL: every merge fits */
     uint64_t *out_merge_bytes; /* NULL, or gets the size of a due merge that does not fit, or 0 */
+    uint64_t memory_bytes;     /* that it may take; 0 = any. A merge that needs more is put off */
 
     /* The source of all that is new; called on the writing thread. It has a name, counted from 0,
      * for each subject that has got or lost messages since base and still has some. */
@@ -52,5 +53,6 @@ typedef struct IndexInput {
 
 /* Writes the file (by way of a temporary name), syncs it and its directory, and opens it.
  * ERR_CORRUPT: a file that is to be merged is damaged; nothing is written, so that damage never
- * gets a good checksum. Blocking, offload. */
+ * gets a good checksum. ERR_MEMORY: a merge that cannot be put off needs more than memory_bytes.
+ * Blocking, offload. */
 MUST_CHECK Status index_stack_write(const IndexInput *input, IndexStack **out_stack);

@@ -13,6 +13,7 @@ void index_table_begin(IndexTable *table, IndexFileWriter *out, uint64_t count_m
     *table = (IndexTable){.out = out};
     out->head.bucket_count = count_max / INDEX_FILE_BUCKET_FULL + 1;
     table->buckets = (void *)io_memory_new(bucket_bytes(table));
+    memset(table->buckets, 0, bucket_bytes(table)); /* so that the process's size shows it */
     index_writer_begin_section(out, INDEX_FILE_TEXTS);
 }
 
@@ -89,7 +90,7 @@ static void put_states(IndexTable *table, size_t count) {
         columns[3][i] = follows->link ? subject->last + 1 - follows->link : 0;
         columns[4][i] = (uint32_t)(follows->replaces + 1);
     }
-    vec_push(&table->state_index, table->states.len);
+    vec_push(&table->state_index, table->states_written + table->states.len);
     char *begin = buf_reserve(&table->states, sizeof head + sizeof columns + INDEX_FILE_SLACK);
     char *to = begin + sizeof head;
     for (size_t column = 0; column < STATE_COLUMNS; column++) {
@@ -103,34 +104,59 @@ static void put_states(IndexTable *table, size_t count) {
     table->states.len += (size_t)(to - begin);
 }
 
-uint32_t index_table_add(IndexTable *table, Slice text, const IndexTableEntry *entry) {
-    put_text(table, text);
-    put_hash(table, index_file_hash(text));
-    table->block[table->count % INDEX_FILE_STATE_BLOCK] = *entry;
-    if (++table->count % INDEX_FILE_STATE_BLOCK == 0)
-        put_states(table, INDEX_FILE_STATE_BLOCK);
-    return table->count - 1;
+static void write_states(IndexTable *table) {
+    if (table->states.len)
+        index_writer_put(table->out, table->states.ptr, table->states.len);
+    table->states_written += table->states.len;
+    buf_clear(&table->states);
 }
 
-void index_table_end(IndexTable *table) {
+void index_table_add_text(IndexTable *table, Slice text) {
+    put_text(table, text);
+    put_hash(table, index_file_hash(text));
+    table->count++;
+}
+
+uint32_t index_table_add_state(IndexTable *table, const IndexTableEntry *entry) {
+    table->block[table->state_count % INDEX_FILE_STATE_BLOCK] = *entry;
+    if (++table->state_count % INDEX_FILE_STATE_BLOCK == 0) {
+        put_states(table, INDEX_FILE_STATE_BLOCK);
+        if (!table->buckets)
+            write_states(table);
+    }
+    return table->state_count - 1;
+}
+
+void index_table_end_texts(IndexTable *table) {
     IndexFileWriter *out = table->out;
     const uint32_t count = table->count;
 
     for (uint32_t i = count > INDEX_TABLE_AHEAD ? count - INDEX_TABLE_AHEAD : 0; i < count; i++)
         put_in_bucket(table, i);
-    if (count % INDEX_FILE_STATE_BLOCK)
-        put_states(table, count % INDEX_FILE_STATE_BLOCK);
     out->head.subject_count = count;
     index_writer_end_section(out, INDEX_FILE_TEXTS);
     index_writer_put_section(out, INDEX_FILE_TEXT_INDEX, table->text_index.at,
                              table->text_index.len * sizeof(uint64_t));
     index_writer_put_section(out, INDEX_FILE_HASH, table->buckets, bucket_bytes(table));
-    index_writer_put_section(out, INDEX_FILE_STATES, table->states.ptr, table->states.len);
+    io_memory_free((void *)table->buckets, bucket_bytes(table));
+    table->buckets = NULL;
+    buf_done(&table->text);
+    vec_done(&table->text_index);
+    index_writer_begin_section(out, INDEX_FILE_STATES);
+}
+
+void index_table_end(IndexTable *table) {
+    IndexFileWriter *out = table->out;
+
+    ASSERT(table->state_count == table->count || out->status != OK);
+    if (table->buckets)
+        index_table_end_texts(table);
+    if (table->state_count % INDEX_FILE_STATE_BLOCK)
+        put_states(table, table->state_count % INDEX_FILE_STATE_BLOCK);
+    write_states(table);
+    index_writer_end_section(out, INDEX_FILE_STATES);
     index_writer_put_section(out, INDEX_FILE_STATE_INDEX, table->state_index.at,
                              table->state_index.len * sizeof(uint64_t));
-    io_memory_free((void *)table->buckets, bucket_bytes(table));
-    buf_done(&table->text);
     buf_done(&table->states);
-    vec_done(&table->text_index);
     vec_done(&table->state_index);
 }

@@ -13,19 +13,23 @@ typedef struct IndexTableEntry {
 
 typedef struct IndexTable {
     IndexFileWriter *out;
-    uint32_t count;
+    uint32_t count, state_count;
     Buf text; /* the last one */
     VEC(uint64_t) text_index;
-    IndexFileBucket *buckets;
+    IndexFileBucket *buckets;                      /* NULL: the texts have ended */
     uint64_t hashes[INDEX_TABLE_AHEAD];            /* of the last subjects */
     IndexTableEntry block[INDEX_FILE_STATE_BLOCK]; /* that is being filled */
-    Buf states;                                    /* the blocks before it */
+    Buf states;                                    /* the blocks before it that are not written */
+    uint64_t states_written;
     VEC(uint64_t) state_index;
 } IndexTable;
 
 /* At most count_max subjects follow, in the order of their bytes. */
 void index_table_begin(IndexTable *table, IndexFileWriter *out, uint64_t count_max);
-/* Returns its ordinal. */
-uint32_t index_table_add(IndexTable *table, Slice text, const IndexTableEntry *entry);
+/* Each subject has a text and a state. The second returns its ordinal. */
+void index_table_add_text(IndexTable *table, Slice text);
+uint32_t index_table_add_state(IndexTable *table, const IndexTableEntry *entry);
+/* Optional: writes and frees the hash. States that are added afterwards take no memory. */
+void index_table_end_texts(IndexTable *table);
 /* Writes the other sections, and frees what the table holds. */
 void index_table_end(IndexTable *table);

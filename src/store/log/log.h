@@ -242,6 +242,9 @@ void log_reader_free(LogReader *reader);
  * unread records the cache does not grow beyond an eighth of its size. */
 void log_reader_keep(LogReader *reader, const WriteBatch *batch);
 
+/* While memory is scarce, the cache has an eighth of its size. */
+void log_reader_set_frugal(LogReader *reader, bool is_frugal);
+
 /* A record whose length is not known takes no more than this. */
 enum { LOG_UNSIZED_MAX = 64 * 1024 };
 

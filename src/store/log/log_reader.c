@@ -22,6 +22,7 @@ LogReader *log_reader_new(Log *log, Worker *home, size_t cache_bytes) {
     reader->pool = default_bytes < READER_CACHE_BYTES ? NULL : io_pool_new();
     reader->prefetch = log_prefetch_new(log, home, process_ram_bytes());
     list_init(&reader->jobs);
+    list_init(&reader->queued);
     return reader;
 }
 

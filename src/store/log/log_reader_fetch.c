@@ -8,6 +8,8 @@
 
 /* Bad sectors come in groups. A page at this distance is likely to be intact. */
 enum { OTHER_PAGE_DISTANCE = 256 * 1024 };
+/* Such a read does not wait for the memory of larger ones. */
+enum { SMALL_READ_BYTES = 16 * 1024 };
 
 void reader_job_free(FetchJob *job) {
     list_remove(&job->link);
@@ -127,10 +129,35 @@ static void fetch_run(OffloadJob *job) {
         check_or_repair(fetch, file);
 }
 
+/* Reads that are under way take half as much memory as the cache at most, or one takes more. */
+static bool has_memory_for(const LogReader *reader, const FetchJob *fetch) {
+    return !reader->reading_bytes ||
+           reader->reading_bytes + (fetch->end - fetch->start) <= reader->cache_bytes / 2;
+}
+
+static void take_memory(LogReader *reader, FetchJob *fetch) {
+    fetch->reading_bytes = fetch->end - fetch->start;
+    reader->reading_bytes += fetch->reading_bytes;
+    fetch->range = reader_range_memory(reader, fetch->reading_bytes, &fetch->range_at);
+}
+
+static void begin_queued(LogReader *reader) {
+    while (!list_is_empty(&reader->queued)) {
+        FetchJob *fetch = CONTAINER_OF(reader->queued.next, FetchJob, queue);
+        if (!has_memory_for(reader, fetch))
+            return;
+        list_remove(&fetch->queue);
+        take_memory(reader, fetch);
+        offload_submit(fetch->threads, &fetch->job);
+    }
+}
+
 static void fetch_done(Worker *here, OffloadJob *job) {
     (void)here;
     FetchJob *fetch = (FetchJob *)job;
     LogReader *reader = fetch->reader;
+    reader->reading_bytes -= fetch->reading_bytes;
+    begin_queued(reader);
     if (fetch->file)
         fetch->file->users--;
     if (fetch->opened)
@@ -198,11 +225,16 @@ void log_reader_fetch(LogReader *reader, LogPosition place, size_t bytes,
         ahead || !log_prefetch_has_room(reader->prefetch) ? 0 : READER_AHEAD_BYTES_MIN;
     if (ahead == 0 && reader->home)
         log_prefetch_on_miss(reader->prefetch, reader->home->now_ns);
-    fetch->range = reader_range_memory(reader, fetch->end - fetch->start, &fetch->range_at);
     const LogOptions *options = &reader->log->options;
+    fetch->threads = options->readers && !ahead ? options->readers : options->offload;
+    if (options->offload && fetch->end - fetch->start > SMALL_READ_BYTES) {
+        list_push_back(&reader->queued, &fetch->queue);
+        begin_queued(reader);
+        return;
+    }
+    take_memory(reader, fetch);
     if (options->offload) {
-        offload_submit(options->readers && !ahead ? options->readers : options->offload,
-                       &fetch->job);
+        offload_submit(fetch->threads, &fetch->job);
     } else {
         fetch_run(&fetch->job);
         fetch_done(reader->home, &fetch->job);

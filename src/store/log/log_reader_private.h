@@ -52,7 +52,9 @@ typedef struct SegmentFile {
 typedef struct FetchJob {
     OffloadJob job;
     LogReader *reader;
-    Link link;
+    Link link, queue;
+    size_t reading_bytes; /* its part of the reader's */
+    Offload *threads;
     LogPosition place;
     size_t bytes;      /* 0 = not known */
     SegmentFile *file; /* NULL: the job opens it */
@@ -80,6 +82,7 @@ struct LogReader {
     Log *log;
     Worker *home;
     size_t cache_bytes;
+    bool is_frugal;
 
     KeptBatch *ring; /* ascending places; ring_cap is a power of two */
     size_t ring_cap, ring_first, ring_len, ring_bytes;
@@ -100,6 +103,8 @@ struct LogReader {
 
     VEC(SegmentFile *) files; /* most recently used last */
     List jobs;
+    List queued;          /* FetchJob.queue: they have no memory yet */
+    size_t reading_bytes; /* of the other jobs */
     LogPrefetch *prefetch;
     /* Records that do not fit their checksums, and could not be repaired when they were fetched;
      * and how far the damage of the last of them reaches. */

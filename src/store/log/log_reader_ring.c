@@ -25,13 +25,19 @@ static void ring_grow(LogReader *reader) {
     reader->ring_first = 0;
 }
 
+void log_reader_set_frugal(LogReader *reader, bool is_frugal) {
+    reader->is_frugal = is_frugal;
+    while (is_frugal && reader->ring_len > 1 && reader->ring_bytes > reader->cache_bytes / 8)
+        ring_drop_oldest(reader);
+}
+
 void log_reader_keep(LogReader *reader, const WriteBatch *batch) {
     ASSERT_READER_HOME(reader);
     size_t len = shared_len(batch->bytes);
     if (reader->ring_len && batch->place < ring_at(reader, reader->ring_len - 1)->end)
         return; /* out of order: it stays readable from disk */
     size_t max = reader->cache_bytes;
-    if (batch->unread_count == batch->record_count)
+    if (reader->is_frugal || batch->unread_count == batch->record_count)
         max = reader->ring_bytes > max / 8 ? reader->ring_bytes : max / 8;
     while (reader->ring_len && reader->ring_bytes + len > max)
         ring_drop_oldest(reader);

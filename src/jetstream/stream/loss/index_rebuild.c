@@ -4,6 +4,7 @@
 #include "io/disk.h"
 #include "jetstream/index/msg_base.h"
 #include "jetstream/stream/stream_parts.h"
+#include "journal/store_memory.h"
 #include "store/format/path.h"
 #include "store/index_file/index_parity.h"
 #include "store/index_file/index_positions.h"
@@ -54,18 +55,31 @@ IndexRebuild index_rebuild_begin(Stream *stream, const IndexFileList *old) {
 }
 
 /* If that fails, the messages stay on the heap until the next attempt. */
-static void write_file(IndexRebuild *rebuild) {
-    Stream *stream = rebuild->stream;
+static void write_below(Stream *stream, uint64_t cut) {
     const IndexFolder folder = journal_index_folder(stream->js->journal, stream->group.id);
     const MsgBase *base = stream->index->base;
     const IndexFileList before = base ? base->stack->layout.files : (IndexFileList){0};
 
-    rebuild->in_heap = 0;
-    stream_build_now(stream, stream->group.rebuilt_end++,
-                     rebuild->last_seq / MSG_PAGE_SLOTS * MSG_PAGE_SLOTS);
-    for (size_t i = 0; i < before.len; i++)
-        if (!index_stack_has_file(stream->index->base->stack, before.at[i]))
+    stream_build_now(stream, stream->group.rebuilt_end++, cut);
+    for (size_t i = 0; i < before.len; i++) /* the checkpoint still needs the earlier ones */
+        if (before.at[i] >= stream->group.rebuilt_from &&
+            !index_stack_has_file(stream->index->base->stack, before.at[i]))
             remove_file(folder, before.at[i]);
+}
+
+static void write_file(IndexRebuild *rebuild) {
+    rebuild->in_heap = 0;
+    write_below(rebuild->stream, rebuild->last_seq / MSG_PAGE_SLOTS * MSG_PAGE_SLOTS);
+}
+
+void index_rebuild_relieve_heap(JournalGroup *group) {
+    Stream *stream = (Stream *)group;
+    const uint64_t cut = (stream->state.last_seq + 1) / MSG_PAGE_SLOTS * MSG_PAGE_SLOTS;
+
+    if (!stream->unseen && cut > msg_index_base_end(stream->index) &&
+        stream_build_has_many_changes(stream, cut) &&
+        journal_begin_index_file(stream->js->journal, group))
+        write_below(stream, cut);
 }
 
 static Status read_record(IndexRebuild *rebuild, uint64_t seq, LogPosition place, Record *out) {

@@ -24,3 +24,6 @@ IndexRebuild index_rebuild_begin(Stream *stream, const IndexFileList *old);
 void index_rebuild_add(IndexRebuild *rebuild, uint64_t seq, LogPosition place);
 /* Fails if the log could not be read for a reason other than damage. */
 MUST_CHECK Status index_rebuild_end(IndexRebuild *rebuild);
+
+/* GroupOps.write_index: a replay of many entries moves them to index files in the same way. */
+void index_rebuild_relieve_heap(JournalGroup *group);

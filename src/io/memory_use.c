@@ -1,0 +1,57 @@
+#include "io/memory_use.h"
+
+#include <malloc.h>
+
+#include "base/arith.h"
+#include "io/atomic_count.h"
+#include "io/block_cache.h"
+#include "io/clock.h"
+#include "io/io_memory.h"
+#include "io/process.h"
+
+enum { LIMIT_KEPT_S = 5, GROWTH_BYTES_PER_NS = 4 };
+
+static AtomicCount claimed, limit, limit_due_ns;
+
+uint64_t memory_size(void) {
+    return process_anonymous_bytes() + atomic_count_get(&claimed);
+}
+
+/* A container's limit can change while it runs. */
+static uint64_t current_limit(void) {
+    const uint64_t now_ns = clock_mono_ns();
+
+    if (now_ns >= atomic_count_observe(&limit_due_ns)) {
+        atomic_count_set(&limit, process_heap_bytes_max());
+        atomic_count_publish(&limit_due_ns, now_ns + (uint64_t)LIMIT_KEPT_S * NS_PER_S);
+    }
+    return atomic_count_get(&limit);
+}
+
+MemoryUse memory_use(void) {
+    MemoryUse use = {.size = memory_size(), .limit = current_limit()};
+
+    use.cache_bytes = block_cache_fit_into(use.limit, &use.size);
+    return use;
+}
+
+void memory_claim(uint64_t bytes) {
+    (void)atomic_count_add(&claimed, bytes);
+    block_cache_fit();
+}
+
+void memory_unclaim(uint64_t bytes) {
+    (void)atomic_count_sub(&claimed, bytes);
+}
+
+uint64_t memory_trim(void) {
+    process_trim_memory();
+    const struct mallinfo2 heap = mallinfo2();
+    return minus_or_zero(process_anonymous_bytes(),
+                         heap.uordblks + heap.hblkhd + io_memory_bytes());
+}
+
+uint64_t memory_growth_ns(uint64_t bytes) {
+    const uint64_t ns = bytes / GROWTH_BYTES_PER_NS;
+    return ns < NS_PER_MS ? NS_PER_MS : ns > NS_PER_S ? NS_PER_S : ns;
+}
