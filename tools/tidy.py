@@ -35,6 +35,8 @@ ATOMIC_OK = ("src/io/", "src/base/shared.c", "src/base/log.c")
 FILE_PROBE = r"(?<![\w.>])(access|faccessat|stat|lstat|fstatat|opendir)\s*\(|(return|\w =) disk_(free_bytes|open)\([^;]*\) == OK;"
 LITERALS = r'(?:"(?:\\.|[^"\\\n])*"\s*)+'
 LOG_CALL = rf"\bLOG_(?:ERR|WARNING|INFO)\(\s*({LITERALS}),\s*({LITERALS})(?:,\s*(\"\w|status_text))?"
+HEADER = r'(?:"|\\n)((?:Nats|HW)-[\w-]*\w)[":]'
+KEY_HEADERS, HARMLESS_HEADERS = "src/front/client/key/key_headers.c", "tools/harmless-headers.txt"
 FILE_LINES, FUNCTION_LINES = 1000, 70  # tests may hold longer tables
 FOLDER_FILES = 45  # .c files of the product
 
@@ -134,6 +136,24 @@ def check_log_lines(path, text):
             report(path, line, 'text runs on in this log line: put a colon before it, or use next="..."')
 
 
+@functools.cache
+def judged_headers() -> set[str]:
+    def read(path: str) -> str:
+        with open(os.path.join(ROOT, path), encoding="utf-8") as file:
+            return file.read()
+
+    rules, restrictions = read(KEY_HEADERS), re.findall(r'#define (\w+) +LIT\("(.*?)"', read("src/jetstream/call/restriction.h"))
+    return {*re.findall(r'\{LIT\("(.*?)"\), [A-Z]', rules), *(name for macro, name in restrictions if f"{{{macro}, " in rules),
+            *re.sub(r"#.*", "", read(HARMLESS_HEADERS)).split()}
+
+
+def check_message_headers(path: str, lines: list[str]) -> None:
+    """A stored key may send any header that has no rule, so somebody must decide on each new one."""
+    for number, line in enumerate(lines, 1):
+        for name in set(re.findall(HEADER, line)) - judged_headers():
+            report(path, number, f"stored keys can send {name}: give it a rule in {KEY_HEADERS}, or list it in {HARMLESS_HEADERS}")
+
+
 def check_rooms():
     """Each room says what lives there and what it may touch."""
     for layer in MAY_INCLUDE:
@@ -151,6 +171,8 @@ def check(path, upward):
     if path.startswith("src/"):
         check_includes(path, lines, upward)
         check_log_lines(path, text)
+        if layer_of(path) != "admin" and not path.endswith("_test.c"):
+            check_message_headers(path, lines)
     if len(lines) > FILE_LINES:
         report(path, 1, f"{len(lines)} lines (at most {FILE_LINES})")
     if path.endswith(".h"):
