@@ -91,3 +91,12 @@ bool responses_use(Responses *responses, Slice subject, uint64_t now_ns) {
         drop(responses, permit);
     return is_permitted;
 }
+
+bool responses_use_for_part(Responses *responses, Slice subject, uint64_t now_ns) {
+    if (!responses_use(responses, subject, now_ns))
+        return false;
+    /* The second stands for an inbox in an account that imports the service. */
+    if (slice_starts_with(subject, LIT("_INBOX")) || slice_starts_with(subject, LIT("_R_.")))
+        responses_permit(responses, subject, now_ns);
+    return true;
+}

@@ -93,10 +93,33 @@ static void the_oldest_go_when_their_subjects_are_too_long(void **state) {
     responses_free(responses);
 }
 
+static void parts_renew_only_the_permit_for_an_inbox(void **state) {
+    (void)state;
+    static const struct {
+        Slice reply;
+        bool is_renewed;
+    } cases[] = {{LIT("_INBOX.a"), true},
+                 {LIT("_INBOX_shop.a"), true},
+                 {LIT("_R_.a"), true},
+                 {LIT("orders.new"), false}};
+
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        Responses *responses = responses_new(0, 100);
+        assert_false(responses_use_for_part(responses, cases[i].reply, 0));
+        responses_permit(responses, cases[i].reply, 0);
+        assert_true(responses_use_for_part(responses, cases[i].reply, 90));
+        assert_int_equal(responses_use_for_part(responses, cases[i].reply, 180),
+                         cases[i].is_renewed);
+        assert_false(responses_use_for_part(responses, cases[i].reply, 300));
+        responses_free(responses);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(permits_so_many_answers),
         cmocka_unit_test(permits_expire),
+        cmocka_unit_test(parts_renew_only_the_permit_for_an_inbox),
         cmocka_unit_test(the_oldest_go_when_there_are_too_many),
         cmocka_unit_test(answered_requests_do_not_evict_a_slow_one),
         cmocka_unit_test(a_service_answers_a_backlog_that_its_client_library_holds),

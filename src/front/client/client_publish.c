@@ -228,15 +228,9 @@ static bool is_permitted(Client *client, const NatsOp *op, Slice to,
     return false;
 }
 
-/* Each answer of a key renews its time, so that a service can go on sending parts. */
 static bool key_may_answer(Client *client, Slice subject) {
-    const uint64_t now_ns = client->clients->home->now_ns;
-
-    if (!client->responses || is_reserved_subject(client, subject) ||
-        !responses_use(client->responses, subject, now_ns))
-        return false;
-    responses_permit(client->responses, subject, now_ns);
-    return true;
+    return client->responses && !is_reserved_subject(client, subject) &&
+           responses_use_for_part(client->responses, subject, client->clients->home->now_ns);
 }
 
 /* It may move *subject. A late answer to the inbox of another login looks like a message to one of
