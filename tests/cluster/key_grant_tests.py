@@ -480,3 +480,46 @@ def a_new_sub_closes_the_connections_that_lack_a_subscription(context):
             key(n1, "update shop --sub news --sub events.>")
             assert not any("-ERR" in op for wire in (lost, refused) for op in wire.until_closed())
             until_heard(admin, "news", whole)
+
+
+@test(only_ours=True)
+def a_refused_ack_is_not_taken_for_a_confirmed_one(context):
+    """A client without headers would see an empty message, and the Rust client takes any answer."""
+    with filled_cluster(context) as (cluster, admin):
+        create_consumer(admin, consumer("ORDERS", "theirs"))
+        admin.pub(API + "CONSUMER.MSG.NEXT.ORDERS.theirs", "", admin.new_inbox())
+        ack = admin.take(has_mark).reply
+        for name, grants in (("reader", "--stream ORDERS:r"), ("stranger", "--kv flags:r")):
+            created = key(cluster["n1"], f"create {name} {grants}")
+            for member, options in zip(cluster, ({"headers": False, "no_responders": False}, {"no_responders": False}, {"lang": "rust"}), strict=True):
+                with log_in(member, created) as witness, member.wire(**credentials(created), **options) as wire:
+                    assert is_error(witness.request(ack))
+                    for each in (witness, wire):
+                        each.sub("_INBOX.ack")
+                        each.flush()
+                    wire.pub(ack, "", "_INBOX.ack")
+                    assert not any(map(is_message, wire.flush())), (name, options)
+                    assert is_error(witness.request(ack))  # it follows the same way
+                    witness.pub("_INBOX.ack", "end")
+                    assert wire.take(is_message).data == b"end", (name, options)
+        with cluster["n1"].wire(**credentials(created), lang="rust") as wire:
+            assert is_error(wire.request("other"))
+        assert ask(admin, "CONSUMER.INFO.ORDERS.theirs")["num_ack_pending"] == 1
+
+
+@test(only_ours=True)
+def a_republished_message_of_a_key_removes_no_other_subject(context):
+    with filled_cluster(context) as (cluster, admin):
+        features = {"allow_rollup_hdrs": True, "allow_msg_schedules": True}
+        ask(admin, "STREAM.CREATE.COPY", config("COPY", "copy.>", **features))
+        for name, subject in (("OWN", "own"), ("KV_own", "$KV.own")):
+            ask(admin, f"STREAM.CREATE.{name}", config(name, subject + ".>", republish={"src": subject + ".>", "dest": "copy.>"}, **features))
+        store(admin, "copy.theirs", MARK, {"Nats-Schedule": "@at 2100-01-01T00:00:00Z", "Nats-Schedule-Target": "copy.run"})
+        with log_in(cluster["n2"], key(cluster["n1"], "create shop --stream OWN:rwo --kv own:rwo --pub own.>")) as wire:
+            for subject in ("own", "$KV.own"):
+                for number, headers in enumerate(({"Nats-Scheduler": "copy.theirs", "Nats-Schedule-Next": "purge"}, {"Nats-Rollup": "all"})):
+                    store(wire, subject + ".a", f"{subject}{number}", headers)
+                    end = f"{subject}{number}end"
+                    store(wire, subject + ".end", end, {"Nats-Rollup": "sub"})
+                    ask(admin, "STREAM.MSG.GET.COPY", {"last_by_subj": "copy.end"}, lambda got, end=end: base64.b64decode(got.get("message", {}).get("data", "")).decode() == end)
+                    assert "copy.theirs" in ask(admin, "STREAM.INFO.COPY", {"subjects_filter": ">"})["state"]["subjects"], (subject, headers)

@@ -3,6 +3,7 @@
 #include "front/client/client_private.h"
 #include "front/client/key/key_deliver.h"
 #include "front/client/key/key_login.h"
+#include "jetstream/call/restriction.h"
 
 void client_count_out(Client *client, size_t size) {
     Clients *clients = client->clients;
@@ -15,6 +16,13 @@ void client_count_out(Client *client, size_t size) {
         client->is_congested_counted = true;
         clients->congested++;
     }
+}
+
+/* A client that does not know "no responders" takes any answer to an ack for its confirmation, and
+ * so does the Rust client. They get none, and time out. */
+static bool would_misread(const Client *client, const Message *message) {
+    return restriction_is_refused_ack(message->headers) &&
+           (!client->wants_no_responders || slice_equal(client_lang(client), LIT("rust")));
 }
 
 static void deliver(Port *port, Sub *sub, const Message *message);
@@ -213,7 +221,7 @@ static void deliver(Port *port, Sub *sub, const Message *message) {
     if (__builtin_expect(sub->cookie != SUB_OF_USER, 0)) {
         message = key_deliver_view(client->user->key, message, sub->cookie == SUB_OF_MOVED_INBOX,
                                    port->home->turn);
-        if (!message)
+        if (!message || would_misread(client, message))
             return;
     }
 

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "proto/bucket.h"
 #include "proto/grants/bucket_grants.h"
+#include "proto/headers.h"
 
 static bool is_bucket(Slice stream) {
     return bucket_is_kv_stream(stream) || bucket_is_object_stream(stream);
@@ -47,12 +48,34 @@ Slice restriction_check_expected(Worker *home, Slice value, Slice stream) {
     return restriction_lack(home, key, stream, (unsigned)access);
 }
 
-/* Libraries show the text of a status, but some recognize a 503 only without one. */
-void restriction_write_status(Buf *out, bool is_for_read, Slice why) {
-    buf_append(out,
-               is_for_read ? LIT("NATS/1.0 403 Forbidden: ") : LIT("NATS/1.0 503\r\nHW-Error: "));
+bool restriction_removes_other_subjects(Slice headers) {
+    Slice value;
+
+    return header_get(headers, LIT("Nats-Scheduler"), &value) ||
+           (header_get(headers, LIT("Nats-Rollup"), &value) && !slice_equal(value, LIT("sub")));
+}
+
+static void write_status(Buf *out, Slice start, Slice why) {
+    buf_append(out, start);
     json_go_escape(out, why);
     buf_append_lit(out, "\r\n\r\n");
+}
+
+/* Libraries show the text of a status, but some recognize a 503 only without one. */
+void restriction_write_status(Buf *out, bool is_for_read, Slice why) {
+    write_status(out,
+                 is_for_read ? LIT("NATS/1.0 403 Forbidden: ") : LIT("NATS/1.0 503\r\nHW-Error: "),
+                 why);
+}
+
+static const Slice REFUSED_ACK = LIT("NATS/1.0 503\r\nHW-Refused: ack\r\nHW-Error: ");
+
+void restriction_write_refused_ack(Buf *out, Slice why) {
+    write_status(out, REFUSED_ACK, why);
+}
+
+bool restriction_is_refused_ack(Slice headers) {
+    return slice_starts_with(headers, REFUSED_ACK);
 }
 
 ApiError restriction_error(Slice why) {

@@ -37,9 +37,17 @@ static inline bool restriction_is_expected(Slice value) {
 /* What the key lacks to publish to that stream, for the turn. Empty: nothing. */
 Slice restriction_check_expected(Worker *home, Slice value, Slice stream);
 
+/* Whether a message with these headers removes messages of other subjects than its own. It would do
+ * so too in a stream that takes it as a republish. So it is stored with the name of its stream in
+ * Nats-Expected-Stream, and any other refuses it. */
+bool restriction_removes_other_subjects(Slice headers);
+
 /* Appends the headers of an answer that has no payload. is_for_read: to a pull or a direct get,
  * which get 403. For any other request, clients know only "no responders" as an error. */
 void restriction_write_status(Buf *out, bool is_for_read, Slice why);
+/* The same for an ack, which the key's server keeps from clients that would misread it. */
+void restriction_write_refused_ack(Buf *out, Slice why);
+bool restriction_is_refused_ack(Slice headers);
 /* Error 19120. It borrows why. */
 ApiError restriction_error(Slice why);
 void restriction_log(const Account *account, Slice subject, Slice why);

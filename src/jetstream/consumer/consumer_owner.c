@@ -89,8 +89,10 @@ bool consumer_owner_refuses_message(const Consumer *consumer, const Message *mes
     restriction_log(stream->account, message->subject, lack);
     if (message->reply.len) {
         Buf status = {0};
-        restriction_write_status(&status, slice_starts_with(message->subject, LIT("$JS.API.")),
-                                 lack);
+        if (slice_starts_with(message->subject, LIT("$JS.API.")))
+            restriction_write_status(&status, true, lack);
+        else
+            restriction_write_refused_ack(&status, lack);
         const Message answer = {.subject = message->reply, .headers = buf_slice(&status)};
         (void)bus_publish(stream->account, answer.subject, &answer, NULL);
         buf_done(&status);

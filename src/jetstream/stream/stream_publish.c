@@ -295,6 +295,8 @@ static const Message *lift_restriction(Stream *stream, const Message *message, S
     Message *lifted = arena_alloc(turn_of(stream), sizeof *lifted);
     *lifted = *message;
     header_copy_with_status(&text, message->headers, is_expected_stream, NULL);
+    if (stream->config->has_republish && restriction_removes_other_subjects(message->headers))
+        header_append(&text, LIT("Nats-Expected-Stream"), stream_name(stream));
     header_end(&text);
     lifted->headers = arena_copy(turn_of(stream), buf_slice(&text));
     buf_done(&text);

@@ -1,5 +1,6 @@
 /* The headers of a stored key's messages. Each header on which the server acts beyond the message
- * itself and its answer must have a row here. Any other passes, as it does for a user. */
+ * itself and its answer must have a row here. Any other passes, as it does for a user.
+ * tools/tidy.py looks for each header of the server here and in tools/harmless-headers.txt. */
 #include "front/client/key/key_publish.h"
 #include "proto/bucket.h"
 #include "proto/grants/bucket_grants.h"
@@ -121,6 +122,13 @@ static bool speaks_for_server(Slice name, void *cookie) {
     return rule && rule->effect == SPEAKS_FOR_SERVER;
 }
 
+static bool expect_stream(KeyPublish *publish, Slice value) {
+    key_set_header(publish, EXPECTED_STREAM, value);
+    /* A leafnode would close its link over a larger one. */
+    return publish->headers.len + publish->payload.len <= publish->size_max ||
+           key_forbid(publish, "so large a message without", EXPECTED_STREAM);
+}
+
 /* Buckets are left out, as their subjects name them. */
 static bool restrict_to_streams(KeyPublish *publish) {
     const KeyRights *rights = publish->rights;
@@ -133,11 +141,13 @@ static bool restrict_to_streams(KeyPublish *publish) {
         if (!bucket_is_kv_stream(stream) && !bucket_is_object_stream(stream) &&
             key_rights_have(rights, stream, publish->stream_access))
             buf_printf(&list, " %.*s", SLICE_ARG(stream));
-    key_set_header(publish, EXPECTED_STREAM, buf_slice(&list));
+    const bool fits = expect_stream(publish, buf_slice(&list));
     buf_done(&list);
-    /* A leafnode would close its link over a larger one. */
-    return publish->headers.len + publish->payload.len <= publish->size_max ||
-           key_forbid(publish, "so large a message without", EXPECTED_STREAM);
+    return fits;
+}
+
+static bool is_put(const KeyPublish *publish) {
+    return publish->target.stream.len && !slice_starts_with(publish->subject, LIT("$JS."));
 }
 
 static bool is_named(Slice name, void *wanted) {
@@ -188,6 +198,8 @@ bool key_check_headers(KeyPublish *publish) {
     if (header_get(headers, LEASE_BIND, &value))
         key_set_header(publish, LEASE_BIND,
                        key_rights_move_inbox(publish->rights, value, publish->home->turn));
+    if (is_put(publish) && expected.len == 0 && restriction_removes_other_subjects(headers))
+        return expect_stream(publish, stream);
     return publish->stream_access == 0 || restrict_to_streams(publish);
 }
 

@@ -39,6 +39,9 @@ static void send_answer(Account *account, const Refusal *refusal, KeyErrorForm f
         json_write_string(&text, refusal->error.text);
         buf_append_lit(&text, "}}");
         answer.payload = buf_slice(&text);
+    } else if (form == ERROR_AS_REFUSED_ACK) {
+        restriction_write_refused_ack(&text, refusal->error.text);
+        answer.headers = buf_slice(&text);
     } else {
         restriction_write_status(&text, form == ERROR_AS_STATUS, refusal->error.text);
         answer.headers = buf_slice(&text);

@@ -93,10 +93,10 @@ KeyTarget key_target_of(Slice subject, Arena *arena) {
         return target_of_request(slice_from_at(subject, API.len), arena);
     if (slice_starts_with(subject, ACK))
         return (KeyTarget){key_stream_of_ack(subject), READ, ACTION_USE_CONSUMER,
-                           ERROR_AS_NO_RESPONDERS};
+                           ERROR_AS_REFUSED_ACK};
     if (slice_starts_with(subject, FLOW))
         return (KeyTarget){consumer_route_flow_stream(slice_from_at(subject, FLOW.len)), READ,
-                           ACTION_USE_CONSUMER, ERROR_AS_NO_RESPONDERS};
+                           ACTION_USE_CONSUMER, ERROR_AS_REFUSED_ACK};
     return (KeyTarget){0};
 }
 

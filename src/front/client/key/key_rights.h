@@ -75,6 +75,7 @@ typedef enum KeyErrorForm {
     ERROR_AS_JSON,
     ERROR_AS_STATUS,
     ERROR_AS_NO_RESPONDERS,
+    ERROR_AS_REFUSED_ACK,
 } KeyErrorForm;
 
 typedef struct KeyTarget {
