@@ -4,7 +4,7 @@ import contextlib
 import sys
 from pathlib import Path
 
-from failover_tests import fail_over, until_unreachable
+from failover_tests import fail_over, until_copied, until_unreachable
 from key_application import ROOT, WITHOUT_QUORUM, run_application
 from mqtt_wire import MqttWire, device, mqtt_block, mqtt_port
 from regions import SuperCluster
@@ -143,6 +143,39 @@ def keys_and_their_connections_outlast_a_forced_failover(context):
             assert wire.until_closed()[-1] == REVOKED
         key(west, "create later --sub a")
         assert key(west, "revoke later")["unconfirmed"] == []
+
+
+@test(only_ours=True)
+def changes_of_keys_succeed_again_once_a_lost_region_is_removed(context):
+    with SuperCluster(context, {"east": 1, "west": 1}, jetstream=True, rtt_s=0, room=WITHOUT_QUORUM) as regions:
+        east, west = regions
+        regions.until_healthy()
+        until_level(east, 11)
+        shop = key(east, "create shop --kv flags:rw")
+        with east.wire() as wire:
+            ask(wire, "STREAM.CREATE.ALONE", {"name": "ALONE"})
+            ask(wire, "STREAM.CREATE.MOVED", {"name": "MOVED", "allow_direct": True, "metadata": {"holdwater.read_replicas": "east,west"}})
+            store(wire, "MOVED", "kept")
+            until_copied(wire, "MOVED", "west")
+        east.kill()
+        until_unreachable(west, "east")
+        fail_over(west, "east", "west", answer="yes\n", code=1)
+        assert run_key(west, "update shop --kv flags:r").returncode == 1
+        removal = {"peer": "east-1", "hw_force": True}
+        with west.wire(**SYSTEM) as system, west.wire() as wire:
+            assert "stream ALONE waits for it" in system.api("SERVER.REMOVE", removal)["error"]["description"]
+            ask(wire, "STREAM.DELETE.ALONE")
+            assert system.api("SERVER.REMOVE", {"peer": "east-1"})["error"]["err_code"] == 10044
+            assert system.api("SERVER.REMOVE", removal)["success"]
+        assert key(west, "update shop --kv flags:rw")["unconfirmed"] == []
+        west.kill()
+        west.start()
+        with west.wire() as wire:
+            assert ask(wire, "STREAM.INFO.MOVED")["state"]["messages"] == 1
+        assert key(west, "revoke shop")["unconfirmed"] == []
+        east.start()
+        regions.until_healthy()
+        assert_logins(regions, [], [shop])
 
 
 @test(only_ours=True)

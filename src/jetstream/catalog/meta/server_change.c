@@ -205,12 +205,13 @@ bool server_change_give_up_stores(Catalog *catalog, Slice name) {
 
 typedef struct ServerRequest {
     Slice name, id;
-    bool is_undo;
+    bool is_undo, is_forced;
 } ServerRequest;
 
 static const JsonField request_rows[] = {
     JSON_ROW(ServerRequest, name, "peer", JSON_STRING),
     JSON_ROW(ServerRequest, id, "peer_id", JSON_STRING),
+    JSON_ROW(ServerRequest, is_forced, "hw_force", JSON_BOOL),
 };
 static const JsonSchema request_schema = JSON_SCHEMA("JSApiMetaServerRemoveRequest", request_rows);
 static const JsonField evacuate_rows[] = {
@@ -227,12 +228,17 @@ bool server_change_is_missing(const Catalog *catalog, const Member *member) {
            catalog_load_of(catalog, member->server->number).replicas > 0;
 }
 
-/* NULL: there is none. */
-static const Member *find_removable(const Catalog *catalog, Slice peer) {
+static bool is_still_lost(const Catalog *catalog, const Member *member) {
+    return member->state == MEMBER_LOST && !catalog_is_online(catalog, member->server->number);
+}
+
+/* NULL: there is none. A repeated request must not end the wait for a lost cluster, so that takes
+ * is_forced. */
+static const Member *find_removable(const Catalog *catalog, Slice peer, bool is_forced) {
     const Member *member = members_find_peer(catalog->members, peer), *lost;
 
     for (size_t i = 0; !member && (lost = members_at(catalog->members, i)) != NULL; i++)
-        if (server_change_is_missing(catalog, lost) &&
+        if ((is_forced ? is_still_lost(catalog, lost) : server_change_is_missing(catalog, lost)) &&
             remote_server_is_called(member_name(lost), peer))
             member = lost;
     return member;
@@ -243,8 +249,8 @@ static const Member *requested_member(ApiCall *call, const JsonSchema *schema,
                                       ServerRequest *request) {
     if (!api_read_body(call, schema, JSON_STRICT, request))
         return NULL;
-    const Member *member =
-        find_removable(call->js->catalog, request->id.len ? request->id : request->name);
+    const Member *member = find_removable(
+        call->js->catalog, request->id.len ? request->id : request->name, request->is_forced);
     if (!member)
         api_reply_error(call, api_error(JSClusterServerNotMemberErr));
     return member;
@@ -277,12 +283,48 @@ static bool is_lost_with_cluster(const Catalog *catalog, const Member *member) {
            !super_cluster_is_reached(catalog, member);
 }
 
+/* NULL: no stream needs the store of that member. */
+static const Asset *find_waiting_stream(const Catalog *catalog, const Member *member) {
+    uint64_t group;
+    void *value;
+
+    for (size_t at = 0; map64_next(&catalog->by_group, &at, &group, &value);) {
+        const Asset *asset = value;
+        const int i = assignment_find(&asset->assignment, member->server->number);
+        if (i >= 0 && !(asset->assignment.marks[i] & (MARK_ABANDONED | MARK_READ)))
+            return asset;
+    }
+    return NULL;
+}
+
+/* Its cluster will never return. A stream that waits for it would begin empty. */
+static void remove_lost_member(ApiCall *call, const Member *member) {
+    const Asset *waiting = find_waiting_stream(call->js->catalog, member);
+
+    if (!waiting) {
+        request_change(call, member, SERVER_REMOVE);
+        return;
+    }
+    ApiError error = api_error(JSClusterServerNotMemberErr);
+    Buf text = {0};
+
+    buf_printf(&text,
+               "the server is lost, and stream %.*s waits for it: fail over, or delete the stream",
+               SLICE_ARG(waiting->config->name));
+    error.text = buf_slice(&text);
+    api_reply_error(call, error);
+    buf_done(&text);
+}
+
 void catalog_on_server_remove(ApiCall *call) {
-    const Member *member = requested_member(call, &request_schema, &(ServerRequest){0});
+    ServerRequest request = {0};
+    const Member *member = requested_member(call, &request_schema, &request);
 
     if (!member)
         return;
-    if (is_last(call->js->catalog->members, member))
+    if (request.is_forced && member->state == MEMBER_LOST)
+        remove_lost_member(call, member);
+    else if (is_last(call->js->catalog->members, member))
         api_reply_error(call, api_error_with(api_arena(call), JSRaftGeneralErrF,
                                              LIT("raft: cannot remove the last peer")));
     else if (remote_server_is_online(member->server, call->home->now_ns))
