@@ -11,7 +11,7 @@ typedef struct HelperJob {
     Log *log;
     JobKind kind;
     char *path;       /* JOB_MAKE, JOB_REMOVE, JOB_WIPE */
-    Segment spare;    /* JOB_MAKE, JOB_WIPE */
+    Segment spare;    /* JOB_MAKE, JOB_REMOVE, JOB_WIPE */
     DiskZeros zeros;  /* JOB_MAKE */
     DiskFile *file;   /* JOB_SYNC */
     bool is_last_use; /* JOB_SYNC: close the file */
@@ -67,6 +67,7 @@ static void job_done(Worker *here, Mail *mail) {
     HelperJob *job = (HelperJob *)mail;
     Log *log = job->log;
     log->jobs_out--;
+    log->helper_bytes -= job->spare.bytes;
     if (job->kind == JOB_MAKE)
         log_on_spare_made(log, job->spare, job->status);
     if (job->kind == JOB_REMOVE || job->kind == JOB_WIPE)
@@ -109,6 +110,7 @@ static void on_job(Worker *here, Mail *mail) {
 static void job_submit(Log *log, HelperJob *job) {
     job->log = log;
     log->jobs_out++;
+    log->helper_bytes += job->spare.bytes;
     if (log->is_threaded) {
         job->mail.arrive = on_job;
         mailbox_post(log->helper_box, &job->mail);

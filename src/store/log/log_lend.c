@@ -7,7 +7,9 @@
 #include "store/log/log_private.h"
 
 enum {
+    /* The smallest loan, or that share of a small segment. */
     LOAN_BYTES_MIN = 128 * 1024,
+    LOAN_SEGMENT_SHARE = 8,
     LOAN_PER_FREE_BYTE = 3,
     /* After a loan to a volume without free space. It doubles with each, until one is long ago. */
     PAUSE_MS_FIRST = 125,
@@ -58,9 +60,11 @@ static void on_lend(Worker *here, Mail *mail) {
     uint64_t free_bytes, total;
     if (disk_free_bytes(log->dir, &free_bytes, &total) != OK)
         free_bytes = 0;
-    if (free_bytes < LOAN_BYTES_MIN / 2 && !begin_pause(log))
+    const uint64_t loan_min =
+        least_nonzero(LOAN_BYTES_MIN, atomic_count_get(&log->segment_max) / LOAN_SEGMENT_SHARE);
+    if (free_bytes < loan_min / 2 && !begin_pause(log))
         return;
-    const uint64_t loan = LOAN_BYTES_MIN + LOAN_PER_FREE_BYTE * free_bytes;
+    const uint64_t loan = loan_min + LOAN_PER_FREE_BYTE * free_bytes;
     const uint64_t unused = log_head_segment(log)->bytes - log->offset;
     Segment *spare = largest_spare(log);
     if (!spare || spare->bytes < unused)

@@ -111,8 +111,10 @@ struct Log {
     VEC(Segment) spares;   /* named spare.<number> */
     uint64_t spare_number_last;
     bool is_spare_coming;
-    uint64_t spare_failed_ns; /* when making one failed last; 0 = did not */
-    uint64_t shrink_bytes;    /* the next segment is due, no larger than this; 0 = not due */
+    uint64_t helper_bytes;        /* of the spares that the helper makes, wipes or removes */
+    uint64_t awaited_spare_bytes; /* a block waits for a spare of this size; 0 = none does */
+    uint64_t spare_failed_ns;     /* when making one failed last; 0 = did not */
+    uint64_t shrink_bytes;        /* the next segment is due, no larger than this; 0 = not due */
 
     DiskFile *file; /* of the head segment */
     uint64_t offset, closed_bytes;
@@ -185,11 +187,6 @@ void log_recycle(Log *log);
  * may hold messages that were erased since. They are removed before any spare is made, so a start
  * after a crash goes on with it. If an erasure is pending, its pass wipes them instead. */
 void log_remove_old_segments(Log *log);
-/* Looks at the free space: now; when it is time to, and then acts on it. */
-void log_measure_space(Log *log);
-void log_check_space(Log *log);
-void log_ask_for_spare(Log *log, uint64_t bytes_min);
-void log_on_spare_made(Log *log, Segment spare, Status status);
 /* Adds a file of log/ found at start. */
 void log_add_segment(Log *log, uint64_t number, uint64_t bytes);
 /* Number of the first block in the segments behind segment, as far as their first pages tell; 0 =
@@ -197,17 +194,33 @@ void log_add_segment(Log *log, uint64_t number, uint64_t bytes);
 uint64_t log_number_after(const Log *log, const Segment *segment);
 /* The empty segment files after `keep` segments become spares. */
 MUST_CHECK Status log_retire_empty(Log *log, size_t keep);
-/* Bytes of the next spare to be made; 0: there is no space for one of bytes_min. */
-uint64_t log_next_spare_bytes(const Log *log, uint64_t bytes_min);
 MUST_CHECK Status log_open_head(Log *log, DiskFile **out_file);
 /* Nothing is written to the head segment any more: gives back what lies behind bytes. */
 void log_cut_head(Log *log, uint64_t bytes);
-void log_cut_spare(Log *log, Segment *spare, uint64_t bytes);
+/* Cleaning counts on the room of a cut, so a power cut must not take it back. Only for a file
+ * without unsynced records, where a failure loses nothing else. */
+void log_sync_cut(const Log *log, DiskFile *file);
 /* log_lend.c: a block needs its room in one piece. Truncates the spares and the head until the free
  * space has that, if they hold enough. */
 void log_free_space_for_block(Log *log, uint64_t bytes);
 /* log_space.c: how many spares stay while clients write. */
 size_t log_spares_max(const Log *log);
+void log_measure_space(Log *log);
+
+/* log_spares.c */
+/* After a change of Log.spares. */
+void log_count_spares(Log *log);
+/* The smallest one with room for bytes, or NULL. */
+Segment *log_find_spare(const Log *log, uint64_t bytes);
+/* The same, cut to a segment's size. It is made if there is none; NULL: there is no space. */
+const Segment *log_get_spare(Log *log, uint64_t need);
+/* Measures the free space when it is time to, and acts on it. */
+void log_check_space(Log *log);
+void log_ask_for_spare(Log *log, uint64_t bytes_min);
+void log_on_spare_made(Log *log, Segment spare, Status status);
+/* Bytes of the next spare to be made; 0: there is no space for one of bytes_min. */
+uint64_t log_next_spare_bytes(const Log *log, uint64_t bytes_min);
+void log_cut_spare(Log *log, Segment *spare, uint64_t bytes);
 /* max: how many stay, unless LogLimits.spare_bytes_min takes more. */
 void log_remove_spares(Log *log, size_t max);
 

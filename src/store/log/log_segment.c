@@ -1,10 +1,8 @@
-/* Segments of the log: rolling to the next one, preparing it ahead, recycling, free space. */
+/* Segments of the log: rolling to the next one, and recycling. */
 #include <string.h>
 
-#include "base/arith.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "io/clock.h"
 #include "store/format/path.h"
 #include "store/log/log_private.h"
 #include "store/log/log_space.h"
@@ -46,9 +44,7 @@ Status log_open_head(Log *log, DiskFile **out_file) {
     return open_segment(log, log_head_segment(log)->number, out_file);
 }
 
-/* Cleaning counts on the room, so a power cut must not take it back. Only for a file without
- * unsynced records, where a failure loses nothing else. */
-static void sync_cut(const Log *log, DiskFile *file) {
+void log_sync_cut(const Log *log, DiskFile *file) {
     if (log_is_tight(log) && disk_sync(file) != OK)
         LOG_DEBUG("size of a log file not synced", "dir=%s", log->dir);
 }
@@ -60,17 +56,7 @@ void log_cut_head(Log *log, uint64_t bytes) {
     head->bytes = bytes;
     atomic_count_set(atomic_count_table_find(log->sizes, head->number - log->base), bytes);
     if (log->options.sync_interval_ns == 0)
-        sync_cut(log, log->file);
-}
-
-/* Index of the smallest spare that has room for bytes, or -1. */
-static int find_spare(const Log *log, uint64_t bytes) {
-    int best = -1;
-    for (size_t i = 0; i < log->spares.len; i++)
-        if (log->spares.at[i].bytes >= bytes &&
-            (best < 0 || log->spares.at[i].bytes < log->spares.at[best].bytes))
-            best = (int)i;
-    return best;
+        log_sync_cut(log, log->file);
 }
 
 /* A number is never used twice for blocks: what a segment of that number held before would count.
@@ -149,88 +135,13 @@ Status log_undo_roll(Log *log) {
     return status == ERR_NOT_FOUND ? OK : status;
 }
 
-static void count_spares(Log *log) {
-    uint64_t bytes = 0;
-    for (size_t i = 0; i < log->spares.len; i++)
-        bytes += log->spares.at[i].bytes;
-    atomic_count_set(&log->spare_bytes, bytes);
-}
-
-/* What the other spares lack of LogLimits.spare_bytes_min, in multiples of unit. */
-static uint64_t needed_of_spare(Log *log, const Segment *spare, uint64_t unit) {
-    count_spares(log);
-    const uint64_t lack =
-        minus_or_zero(atomic_count_get(&log->spare_bytes_min), log_spare_bytes(log) - spare->bytes);
-    return (lack + unit - 1) / unit * unit;
-}
-
-void log_cut_spare(Log *log, Segment *spare, uint64_t bytes) {
-    CLEANUP(path_free) char *path = path_numbered(log->log_dir, "spare.", spare->number, "");
-    DiskFile *file;
-    /* A segment that a power cut renames back must be whole. */
-    if (disk_sync_dir(log->log_dir) != OK || disk_open(path, DISK_WRITE, &file) != OK)
-        return;
-    if (disk_cut(file, bytes) == OK)
-        spare->bytes = bytes;
-    sync_cut(log, file);
-    disk_close(file);
-    count_spares(log);
-}
-
-static bool may_try_to_make(const Log *log) {
-    return !log->is_threaded || log->spare_failed_ns == 0 ||
-           clock_mono_ns() - log->spare_failed_ns > (uint64_t)LOG_SPACE_CHECK_MS * NS_PER_MS;
-}
-
-/* Waits only when the helper is late or was never asked for one so large. */
-static int wait_for_spare(Log *log, uint64_t need) {
-    log_recycle(log);
-    for (int tries = 0; tries < 2; tries++) {
-        int found = find_spare(log, need);
-        if (found >= 0)
-            return found;
-        if (!log->is_spare_coming && may_try_to_make(log)) {
-            log_free_space_for_block(log, need);
-            log_ask_for_spare(log, need);
-        }
-        while (log->is_spare_coming) {
-            log_hurry_helper(log, log->segments.len > 0);
-            mailbox_wait(log->box, 0);
-            log_take_mail(log);
-        }
-    }
-    return find_spare(log, need);
-}
-
 /* The next segment is there, and is smaller if that was asked for. One without blocks is not left:
  * a start would miss them. */
 static bool is_early_roll_due(const Log *log, uint64_t need) {
     if (log_is_leaving_head(log))
-        return find_spare(log, need) >= 0;
-    int spare = log->shrink_bytes && log->offset ? find_spare(log, need) : -1;
-    return spare >= 0 && log->spares.at[spare].bytes <= log->shrink_bytes;
-}
-
-/* As last measured. */
-static uint64_t free_space(const Log *log) {
-    return minus_or_zero(log_capacity(log), log_file_bytes(log));
-}
-
-/* A spare may be older than the limits. And segments grow only when they are full, or each erasure
- * would make a larger one. */
-static void cut_to_size(Log *log, Segment *spare, uint64_t need) {
-    uint64_t bytes = atomic_count_get(&log->segment_max);
-    if (log_is_leaving_head(log)) {
-        const uint64_t head = log_head_segment(log)->bytes;
-        bytes =
-            least_nonzero(bytes, head > LOG_SEGMENT_BYTES_FIRST ? head : LOG_SEGMENT_BYTES_FIRST);
-    }
-    /* Another program may take what is cut off. A little free space does not rule that out: it may
-     * be what the last segment has just given back. */
-    if (bytes && (log_is_full(log) || free_space(log) < atomic_count_get(&log->free_for_spares)))
-        bytes += needed_of_spare(log, spare, BLOCK_ALIGN);
-    if (need <= bytes && bytes < spare->bytes)
-        log_cut_spare(log, spare, bytes);
+        return log_find_spare(log, need) != NULL;
+    const Segment *spare = log->shrink_bytes && log->offset ? log_find_spare(log, need) : NULL;
+    return spare && spare->bytes <= log->shrink_bytes;
 }
 
 Status log_make_room(Log *log, uint64_t need) {
@@ -239,21 +150,18 @@ Status log_make_room(Log *log, uint64_t need) {
         return OK;
     if (need > log->options.segment_bytes)
         return ERR_FULL;
-    int spare = find_spare(log, need);
-    if (spare < 0)
-        spare = wait_for_spare(log, need);
-    if (spare < 0) {
+    const Segment *spare = log_get_spare(log, need);
+    if (!spare) {
         atomic_count_set(&log->is_full, true);
         return ERR_FULL;
     }
-    cut_to_size(log, &log->spares.at[spare], need);
-    Status status = roll(log, (size_t)spare);
+    Status status = roll(log, (size_t)(spare - log->spares.at));
     if (status != OK) {
         log_fail(log, LOG_FAILURE_SEGMENT);
         return ERR_IO;
     }
     log_recycle(log);
-    count_spares(log);
+    log_count_spares(log);
     log->space_checked_ns = 0; /* fast writers would use up all spares before the next check */
     if (log->spares.len == 0 && log->is_threaded)
         log_ask_for_spare(log, 0);
@@ -412,138 +320,4 @@ void log_remove_old_segments(Log *log) {
         return;
     if (give_up_dead_segments(log, remove_one) && disk_sync_dir(log->log_dir) != OK)
         LOG_WARNING("removal of old segments not synced", "dir=%s", log->dir);
-}
-
-/* False: the others have less than LogLimits.spare_bytes_min. Then it keeps what they lack, and no
- * less than next_bytes. */
-static bool remove_spare(Log *log, size_t i, uint64_t next_bytes) {
-    const Segment spare = log->spares.at[i];
-    const uint64_t kept = needed_of_spare(log, &spare, next_bytes);
-    if (kept == 0 || spare.bytes == 0) {
-        vec_remove_unordered(&log->spares, i);
-        log_submit_remove(log, spare);
-        return true;
-    }
-    if (kept < spare.bytes)
-        log_cut_spare(log, &log->spares.at[i], kept);
-    return false;
-}
-
-/* Size of the segment after the head. */
-static uint64_t log_next_bytes(const Log *log) {
-    uint64_t max = log_usual_segment_bytes(log);
-    if (log->shrink_bytes)
-        return log->shrink_bytes < max ? log->shrink_bytes : max;
-    uint64_t last = log->segments.len ? log->segments.at[log->segments.len - 1].bytes : 0;
-    uint64_t next = log->wipe.is_head_early ? last : last * 4;
-    if (next < LOG_SEGMENT_BYTES_FIRST) /* the last one may have been cut at a start */
-        next = LOG_SEGMENT_BYTES_FIRST;
-    return next < max ? next : max;
-}
-
-/* Those go first that are larger than the next segment, then small ones. While segments are small,
- * one is enough. */
-void log_remove_spares(Log *log, size_t max) {
-    uint64_t next = log_next_bytes(log);
-    if (next < log_usual_segment_bytes(log))
-        max = 1;
-    /* What was cut at a start is too small to be of use. */
-    uint64_t least = next < LOG_SEGMENT_BYTES_FIRST ? next : LOG_SEGMENT_BYTES_FIRST;
-    for (size_t i = log->spares.len; i-- > 0;)
-        if (log->spares.at[i].bytes < least ||
-            (log->spares.at[i].bytes > next && (log->spares.len > 1 || log->shrink_bytes)))
-            (void)remove_spare(log, i, next);
-    while (log->spares.len > max) {
-        size_t smallest = 0;
-        for (size_t i = 1; i < log->spares.len; i++)
-            if (log->spares.at[i].bytes < log->spares.at[smallest].bytes)
-                smallest = i;
-        if (!remove_spare(log, smallest, next))
-            break;
-    }
-    count_spares(log);
-}
-
-/* --- space --- */
-
-/* On a volume that is nearly full, a segment leaves half of the space to index files. 0: not even
- * need fits. */
-static uint64_t bytes_that_fit(const Log *log, uint64_t want, uint64_t need) {
-    uint64_t free_bytes, total;
-    if (disk_free_bytes(log->dir, &free_bytes, &total) != OK)
-        return want;
-    const uint64_t usable = minus_or_zero(free_bytes, atomic_count_get(&log->free_min));
-    const uint64_t half = usable / 2 & ~(uint64_t)(BLOCK_ALIGN - 1);
-    if (want > half)
-        want = half > need ? half : need;
-    return want <= usable ? want : 0;
-}
-
-uint64_t log_next_spare_bytes(const Log *log, uint64_t bytes_min) {
-    uint64_t want = log_next_bytes(log);
-    if (want < bytes_min)
-        want = log_usual_segment_bytes(log);
-    while (want < bytes_min)
-        want *= 2;
-    if (want > log->options.segment_bytes)
-        want = log->options.segment_bytes;
-    return bytes_that_fit(log, want, bytes_min);
-}
-
-void log_ask_for_spare(Log *log, uint64_t bytes_min) {
-    if (log->is_spare_coming)
-        return;
-    uint64_t want = log_next_spare_bytes(log, bytes_min);
-    if (want == 0) {
-        log->spare_failed_ns = clock_mono_ns();
-        atomic_count_set(&log->is_full, true);
-        return;
-    }
-    log->is_spare_coming = true;
-    Segment spare = {++log->spare_number_last, want};
-    log_submit_make(log, spare, log_zeros_for_spare(log));
-}
-
-/* A further spare must leave enough free space for index files. */
-static bool wants_more_spares(const Log *log, uint64_t free_bytes) {
-    return log->is_threaded && !log->is_stopping && log->wipe.queue.len == 0 &&
-           log_spare_bytes(log) < atomic_count_get(&log->spare_bytes_min) &&
-           free_bytes >= atomic_count_get(&log->free_for_spares) + log_next_bytes(log);
-}
-
-void log_check_space(Log *log) {
-    uint64_t now = clock_mono_ns();
-    if (log_is_failed(log))
-        return; /* the helper may have the spares */
-    if (log->is_threaded && now - log->space_checked_ns < (uint64_t)LOG_SPACE_CHECK_MS * NS_PER_MS)
-        return;
-    log->space_checked_ns = now;
-    const bool was_full = log_is_full(log);
-    if (was_full)
-        log_recycle(log);
-    else
-        log_hold_review(log);
-    log_measure_space(log);
-    const uint64_t free_bytes = free_space(log);
-    if (free_bytes < atomic_count_get(&log->free_for_spares) && log->spares.len > 1)
-        log_remove_spares(log, log->spares.len / 2);
-    if (((was_full && log->spares.len == 0) || wants_more_spares(log, free_bytes)) &&
-        may_try_to_make(log))
-        log_ask_for_spare(log, 0);
-    atomic_count_set(&log->is_full, free_bytes < atomic_count_get(&log->free_min) ||
-                                        (was_full && log->spares.len == 0));
-}
-
-void log_on_spare_made(Log *log, Segment spare, Status status) {
-    log->is_spare_coming = false;
-    if (status == OK) {
-        log->spare_failed_ns = log->space_checked_ns = 0;
-        vec_push(&log->spares, spare);
-        count_spares(log);
-        return;
-    }
-    LOG_WARNING("no next log segment", "dir=%s bytes=%llu why=%s", log->dir,
-                (unsigned long long)spare.bytes, status_text(status));
-    log->spare_failed_ns = clock_mono_ns();
-    atomic_count_set(&log->is_full, true);
 }

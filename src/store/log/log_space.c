@@ -166,10 +166,11 @@ Status log_sync_from(const Log *log, LogPosition from) {
 
 /* --- on the log thread --- */
 
-/* The sum does not change when a spare is made or removed, but cannot be measured meanwhile. */
+/* The sum does not change when a spare is made or removed. Meanwhile its bytes may count twice, as
+ * a file and as free space, so a measurement can only show that another program has taken some. */
 void log_measure_space(Log *log) {
     uint64_t free_bytes, total;
-    if (log->is_spare_coming || log->wipe.jobs_out || log->segments.len == 0)
+    if (log->segments.len == 0)
         return;
     uint64_t files =
         log->closed_bytes + log_head_segment(log)->bytes + atomic_count_get(&log->hold.bytes);
@@ -177,8 +178,12 @@ void log_measure_space(Log *log) {
         files += log->spares.at[i].bytes;
     for (size_t i = 0; i < log->wipe.queue.len; i++)
         files += log->wipe.queue.at[i].bytes;
+    files += log->helper_bytes;
+    const Status status = disk_free_bytes(log->dir, &free_bytes, &total);
+    if (log->helper_bytes && (status != OK || files + free_bytes >= log_capacity(log)))
+        return;
     atomic_count_set(&log->file_bytes, files);
-    if (disk_free_bytes(log->dir, &free_bytes, &total) == OK)
+    if (status == OK)
         atomic_count_set(&log->capacity, files + free_bytes);
 }
 

@@ -25,13 +25,16 @@ store_sources += files(
   'log_segment.c',
   'log_shorten.c',
   'log_space.c',
+  'log_spares.c',
   'log_stats.c',
   'log_traces.c',
   'log_wait.c',
   'log_wipe.c',
   'log_zeros.c',
+  'spare_plan.c',
 )
 store_tests += files(
   'log_cipher_test.c',
   'log_test.c',
+  'spare_plan_test.c',
 )
