@@ -2,10 +2,6 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <sys/mman.h>
-#include <sys/time.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 #include "cluster_ambush.h"
 #include "cluster_bucket.h"
@@ -26,10 +22,6 @@
 #include "journal/raft/replica_private.h"
 #include "journal/raft/replica_renew.h"
 
-#ifndef SLOWDOWN /* by sanitizers */
-#define SLOWDOWN 1
-#endif
-
 enum {
     STEPS = 200,
     OBJECT_SEEDS_ONE_IN = 4,
@@ -37,7 +29,6 @@ enum {
     REGIONS_SEEDS_ONE_IN = 4, /* of those in which no majority is lost */
     SETTLE_MS = 10 * 1000,
     REPAIR_MS = 60 * 1000,
-    SEED_CPU_SECONDS_MAX = 20 * SLOWDOWN,
 };
 
 /* What a seed has beside the faults that lose nothing. */
@@ -670,23 +661,5 @@ void cluster_run_random(void) {
 bool cluster_seed(ClusterRun *run, uint64_t seed, bool is_telling, char *out_problem,
                   size_t problem_size) {
     seed_now = seed;
-    if (is_telling) { /* here, for a debugger */
-        (void)setvbuf(stdout, NULL, _IOLBF, 0);
-        return seed_run(seed, true, run, out_problem, problem_size);
-    }
-    char *problem =
-        mmap(NULL, problem_size, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    pid_t child = fork();
-    ASSERT(problem != MAP_FAILED && child >= 0);
-    if (child == 0) {
-        (void)setitimer(ITIMER_PROF, &(struct itimerval){.it_value.tv_sec = SEED_CPU_SECONDS_MAX},
-                        NULL);
-        _exit(!seed_run(seed, false, run, problem, problem_size));
-    }
-    int how = -1;
-    (void)waitpid(child, &how, 0);
-    (void)snprintf(out_problem, problem_size, "%s",
-                   WIFSIGNALED(how) ? strsignal(WTERMSIG(how)) : problem);
-    (void)munmap(problem, problem_size);
-    return how == 0;
+    return seed_run_apart(seed, is_telling, run, out_problem, problem_size);
 }

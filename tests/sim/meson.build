@@ -56,6 +56,7 @@ if has_clusters
     dependencies: [journal_dep, cmocka],
   )
   test('consensus_sim_test', consensus_sim_test, suite: 'sim')
+  slowdown = get_option('b_sanitize') == 'none' ? [] : ['-DSLOWDOWN=10']
   mutated_calls = ['cluster_clock_hear', 'cluster_clock_now_ns', 'journal_confirm', 'pulses_epoch', 'replica_apply', 'replica_sendable', 'replica_cut', 'replica_floor', 'replica_receive', 'replica_write_note', 'stream_fill_write', 'witness_file_read', 'witness_is_waiting', 'witness_load', 'witness_on_message']
   mutated_calls += ['census_take', 'consumer_set_on_stored', 'group_health', 'health_visit', 'origin_check_admits', 'journal_is_behind', 'puback_send', 'retained_on_removed', 'stream_enforce_limits', 'stream_expire', 'stream_group_ops']
   mutated_calls += ['blob_fingerprint', 'catch_up_is_done', 'witness_has_dropped_block', 'stream_may_have_failed_over', 'stream_awaits_next_leader']
@@ -119,11 +120,33 @@ if has_clusters
     sim_sources,
     include_directories: sim_inc,
     link_args: '-Wl,--wrap=' + ',--wrap='.join(mutated_calls + ['store_space_is_full']),
-    c_args: get_option('b_sanitize') == 'none' ? [] : ['-DSLOWDOWN=10'],
+    c_args: slowdown,
     dependencies: [cluster_dep],
   )
   test('cluster_sim_test scenarios', cluster_sim_test, args: ['scenarios', '2'], suite: 'sim')
   test('cluster_sim_test', cluster_sim_test, args: ['1', '100'], suite: 'sim')
+
+  space_calls = ['thread_start', 'thread_join', 'mailbox_wait', 'space_budget', 'log_submit']
+  space_calls += ['store_space_admits', 'log_free_space_for_block']
+  space_sim_test = executable(
+    'space_sim_test',
+    'space_sim_test.c',
+    'space_client.c',
+    'space_levels.c',
+    'space_mutants.c',
+    'space_world.c',
+    'mutant_clean_room.c',
+    'mutant_replica_room.c',
+    'link_sim.c',
+    'seeds_sim.c',
+    'thread_sim.c',
+    sim_sources,
+    include_directories: [sim_inc, test_inc],
+    link_args: '-Wl,--wrap=' + ',--wrap='.join(space_calls),
+    c_args: slowdown,
+    dependencies: [cluster_dep, cmocka],
+  )
+  test('space_sim_test', space_sim_test, suite: 'sim')
 endif
 mutated_sources = [sims['delivery'], sims['timed'], sims['whole']]
 

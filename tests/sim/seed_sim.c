@@ -4,12 +4,23 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <sys/time.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
+#include "base/assert.h"
 #include "base/log.h"
 #include "base/rand.h"
 #include "clock_sim.h"
 #include "disk_sim.h"
 #include "jetstream_sim.h"
+
+#ifndef SLOWDOWN /* by sanitizers */
+#define SLOWDOWN 1
+#endif
+
+enum { SEED_CPU_SECONDS_MAX = 20 * SLOWDOWN };
 
 static struct {
     Rand rand;
@@ -43,6 +54,29 @@ bool seed_run(uint64_t seed, bool is_telling, void (*run)(void), char *out_probl
     sim_close();
     disk_sim_done();
     return is_good;
+}
+
+bool seed_run_apart(uint64_t seed, bool is_telling, void (*run)(void), char *out_problem,
+                    size_t problem_size) {
+    if (is_telling) { /* here, for a debugger */
+        (void)setvbuf(stdout, NULL, _IOLBF, 0);
+        return seed_run(seed, true, run, out_problem, problem_size);
+    }
+    char *problem =
+        mmap(NULL, problem_size, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    pid_t child = fork();
+    ASSERT(problem != MAP_FAILED && child >= 0);
+    if (child == 0) {
+        (void)setitimer(ITIMER_PROF, &(struct itimerval){.it_value.tv_sec = SEED_CPU_SECONDS_MAX},
+                        NULL);
+        _exit(!seed_run(seed, false, run, problem, problem_size));
+    }
+    int how = -1;
+    (void)waitpid(child, &how, 0);
+    (void)snprintf(out_problem, problem_size, "%s",
+                   WIFSIGNALED(how) ? strsignal(WTERMSIG(how)) : problem);
+    (void)munmap(problem, problem_size);
+    return how == 0;
 }
 
 bool seed_holds(void (*look)(void)) {
