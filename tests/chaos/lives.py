@@ -31,7 +31,7 @@ def live(options, plan, obstacle):
         raise runner.Skip(obstacle or f"no server of release {plan.settings.release}")
     isolate()
     folder = tempfile.mkdtemp(prefix=f"hw-life-{plan.seed}-")
-    life = Life(plan, binaries, options.cli, folder, options.verbose)
+    life = Life(plan, binaries, options.layer, options.cli, folder, options.verbose)
     try:
         life.tell(spell(vars(plan.settings)))
         life.begin()
@@ -72,6 +72,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--binary")
     parser.add_argument("--release", action="append", default=[], type=pair, metavar="NAME=PATH", help="a released server")
+    parser.add_argument("--layer", type=os.path.abspath, default=ROOT / "build-check/tests/faults/libfaults.so", help="for read errors")
     parser.add_argument("--cli", default=ROOT / ".deps/nats", help="the nats tool")
     parser.add_argument("--seed", action="append", default=[], type=int, help="may be repeated")
     parser.add_argument("--lives", type=int, default=1, help="so many seeds in a row from each --seed")

@@ -215,6 +215,7 @@ def sim_seeds(context: Context) -> None:
     mutations = {
         "mutations": [str(build.folder / "tests/sim/mutation_sim_test")],
         "mutations of clusters": [str(build.folder / "tests/sim/cluster_sim_test"), "mutations"],
+        "mutations of space": [str(build.folder / "tests/sim/space_sim_test"), "mutations"],
     }
     commands(context, "sim-seeds", {**mutations, **seeds})
 
@@ -427,7 +428,7 @@ def chaos(context: Context) -> None:
 def _lives(context: Context, step: str, *which: str) -> None:
     servers = _released(context, step, RELEASES)
     earlier = [f"--release={release.name}={server}" for release, server in servers.items()]
-    words = ["tests/chaos/lives.py", "--jobs=2", "--limit=1800", *which, *earlier]
+    words = ["tests/chaos/lives.py", "--jobs=2", "--limit=1800", _layer(context), *which, *earlier]
     _server_step(context, step, *words, "--binary")
 
 

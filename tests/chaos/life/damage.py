@@ -5,8 +5,10 @@ import collections
 import contextlib
 import signal
 
+from layer import READ
+from layer import SECTOR as UNREADABLE_SECTOR
 from life.hosts import Host
-from life.model import Hole
+from life.model import Hole, value_of
 from life.releases import CURRENT
 from life.volume import BLOCK, SECTOR
 from server import until
@@ -135,3 +137,34 @@ def bad_sector(life, file, server, sectors, fill):
     life.work()
     life.check_content()  # before the operator knows
     scrub(life, node)
+
+
+def start_with_read_error(node, path, offset):
+    node.rule(READ, UNREADABLE_SECTOR, error=offset, pattern=f"/{path.name}")
+    node.start()
+    until(lambda: not node.trouble("?js-server-only=true"), f"{node.name} starts with a read error in {path.name}")
+
+
+def read_error(life):
+    """A sector of the leader's log cannot be read, and then one of SUPER.a. At last the disk replaces them."""
+    node = life.nodes.group(life.flags.stream)[0]
+    life.damaged.add(node.name)
+    with life.paused():
+        key = life.chance.choice([key for key, write in life.flags.model.sure.items() if write.seq])
+        life.flags.put([key])
+        value = value_of(key, life.flags.model.last(key).content, life.flags.source)
+        life.settle()
+        node.end(Host.stop)
+        logs = node.volume.files(FILES["log"])
+        # An encrypted or compressed log does not show the value.
+        path, offset = next(((path, at) for path in logs if (at := read(path).find(value)) >= 0), (logs[0], BLOCK))
+    life.tell(f"  {node.name}: at {offset} of {path.name}")
+    with node.under_the_layer():
+        start_with_read_error(node, path, offset)
+        life.watchers.restart([node])
+        life.check_content()
+        assert node.hits(), "the server has not read that file"
+        node.end(Host.kill)
+        start_with_read_error(node, node.volume.files("SUPER.a")[0], 0)
+        life.work()
+        node.end(Host.stop)

@@ -4,7 +4,7 @@ and answers it as the manual says. The clients go on meanwhile, and Life.check f
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from life import backups, damage, maintenance, membership, space
+from life import backups, damage, limits, maintenance, membership, space
 from life.releases import CURRENT, RELEASES
 
 UPGRADE, ANY = "upgrade", RELEASES[0]
@@ -41,6 +41,11 @@ EVENTS = {
     "fill": Event(space.fill, 1.5, CURRENT, {"by": ("clients", "another program"), "remedy": tuple(space.REMEDIES)}),
     "bad sector": Event(damage.bad_sector, 3, CURRENT, SECTOR),
     "hole": Event(damage.bad_sector, 1, CURRENT, HOLE),
+    "read error": Event(damage.read_error, 0, CURRENT, servers=3),
+    "many keys": Event(limits.many_keys, 0, CURRENT),
+    "small values": Event(limits.small_values, 0, CURRENT),
+    "local backups": Event(limits.local_backups, 0, CURRENT),
+    "death without room": Event(limits.death_without_room, 0, CURRENT, servers=4),
     "grow": Event(membership.grow, 0, CURRENT, servers=3),
     "lose": Event(membership.lose, 0, CURRENT, servers=4),
     "replace all": Event(membership.replace_all, 0, CURRENT, servers=3),

@@ -1,5 +1,6 @@
 """The servers of a life: each has a volume, a release, and the configuration that the seed chose."""
 
+import contextlib
 import http.client
 import json
 import signal
@@ -10,6 +11,7 @@ from certs import Certs
 from life import releases
 from life.pipeline import Pipeline
 from life.volume import MIB, Volume
+from life.memory import MemoryLimit
 from network import Machine
 from nodes import Node
 from rig import ACCOUNTS
@@ -19,10 +21,11 @@ MACHINES = range(1, 100)
 
 
 class Site:
-    """What all hosts share. binaries: the path of each release's server."""
+    """What all hosts share. binaries: the path of each release's server. layer: that of libfaults.so."""
 
-    def __init__(self, settings, binaries, folder):
-        self.settings, self.binaries, self.folder = settings, binaries, folder
+    def __init__(self, settings, binaries, layer, folder):
+        self.settings, self.binaries, self.layer, self.folder = settings, binaries, layer, folder
+        self.has_local_backups = False
         self.cipher, self.key, self.previous_key = settings.cipher, "the first key of this store, of 32 bytes", None
         self.hosts, self.numbers = [], iter(MACHINES)
         self.certs = self.tls = self.heal_after = None
@@ -35,7 +38,7 @@ class Site:
 
 
 class Host(Node):
-    """Its disk fails for real, so it runs without the layer of faults."""
+    """Its disk fails for real, so it runs without the layer of faults, except for read errors."""
 
     def __init__(self, site, name, release):
         super().__init__(site.binaries[release], layer="", number=next(site.numbers), seed=0)
@@ -43,13 +46,23 @@ class Host(Node):
         self.site, self.name, self.release, self.port = site, name, release, 4222
         site.hosts.append(self)
         self.conf_path = Path(self.dir, "server.conf")
+        self.memory = MemoryLimit(site.settings.memory_mib * MIB) if site.settings.memory_mib else None
         self.equip(self.dir)
 
     def equip(self, folder):
         settings = self.site.settings
         self.volume = Volume(folder, settings.volume_mib * MIB)
-        if settings.memory_mib:
-            self.machine.prefix += ["prlimit", f"--data={settings.memory_mib * MIB}"]
+        if self.memory:
+            self.machine.prefix += self.memory.prefix
+
+    @contextlib.contextmanager
+    def under_the_layer(self):
+        """For a stopped server. Its starts meanwhile obey rule()."""
+        plain = self.env
+        self.env = plain | {"LD_PRELOAD": self.site.layer, "FAULTS_CONTROL": self.control_path, "FAULTS_DIR": str(self.volume.path)}
+        self.put(1, 0)  # no power cut follows, so it need not track writes
+        yield
+        self.env = plain
 
     def move(self):
         """A stopped server gets a new machine, and an empty volume at another path."""
@@ -83,7 +96,9 @@ class Host(Node):
             lines += ["compression: s2_fast" if settings.compression and self.has("route compression") else "", "}"]
         if self.has("s3"):
             lines += [f's3 {{ listen: "{self.address}:9000", no_auth_user: a, replicas: {settings.replicas}', tls, "}"]
-        if self.has("backups"):
+        if site.has_local_backups:
+            lines += [f'backup {{ to: "{self.volume.path}/backups", every: "1y", keep: "14d" }}']
+        elif self.has("backups"):
             lines += [f'backup {{ to: "{site.folder}/backups", every: "1y", keep: forever }}']
         self.conf_path.write_text("".join(f"{line}\n" for line in lines if line))
 
@@ -102,6 +117,12 @@ class Host(Node):
         if site.previous_key:
             yield f'prev_key: "{site.previous_key}"'
 
+    def end(self, how):
+        self.check_alive()
+        if self.memory and not self.is_down:
+            self.memory.check_peak(self)
+        super().end(how)
+
     def reload(self):
         before = self.log_text().count("Reloaded server configuration")
         self.signal(signal.SIGHUP)
@@ -117,6 +138,10 @@ class Host(Node):
 
     def close(self):
         self.site.hosts.remove(self)
-        self.stop()
+        try:
+            self.stop()
+        finally:
+            if self.memory:
+                self.memory.close()
         self.volume.close()
         super().close()

@@ -25,9 +25,9 @@ ALARMS = ("replicas differ", "snapshot does not fit")
 
 
 class Life:
-    def __init__(self, plan, binaries, cli, folder, is_verbose):
+    def __init__(self, plan, binaries, layer, cli, folder, is_verbose):
         self.settings, self.cli = plan.settings, cli
-        self.site = Site(plan.settings, binaries, folder)
+        self.site = Site(plan.settings, binaries, layer, folder)
         hosts = (Host(self.site, f"n{at + 1}", plan.settings.release) for at in range(plan.settings.servers))
         self.nodes = Nodes(hosts, plan.settings.replicas, plan.seed)
         self.chance = self.nodes.chance

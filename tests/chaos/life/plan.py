@@ -83,4 +83,10 @@ FIXED = {
         cipher="aes",
         workers=2,
     ),
+    "a server gets more keys than its memory holds": fixed([("many keys", {})], release=CURRENT, workers=2, memory_mib=128, volume_mib=1024),
+    "a volume fills with small values": fixed([("small values", {})], release=CURRENT, workers=2, volume_mib=160),
+    "backups go to the store's own volume": fixed([("local backups", {})], release=CURRENT, workers=2),
+    "one of four servers has read errors, and one dies while the others are nearly full": fixed(
+        [("read error", {}), ("death without room", {})], release=CURRENT, servers=4, volume_mib=200
+    ),
 }

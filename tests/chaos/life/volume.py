@@ -49,6 +49,7 @@ class Volume:
         self.image.truncate(0)
         self.image.truncate(self.size)
         run("mkfs.ext4", "-q", "-F", "-b", str(BLOCK), "-m", "0", "-N", "4096", "-J", "size=4", self.image.name)
+        os.posix_fallocate(self.image.fileno(), 0, self.size)  # or its pages would count as the server's memory
         run("mount", "-o", "loop", self.image.name, self.path)
 
     def replace(self):
@@ -68,6 +69,10 @@ class Volume:
 
     def occupy(self):
         occupy(self.path)
+
+    def occupy_all_but(self, free_bytes):
+        with open(self.path / "foreign", "wb") as file:
+            os.posix_fallocate(file.fileno(), 0, max(self.free_bytes() - free_bytes, BLOCK))
 
     def vacate(self):
         (self.path / "foreign").unlink(missing_ok=True)
