@@ -3,17 +3,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { jetstream, JetStreamApiCodes } from "@nats-io/jetstream";
 import { Kvm } from "@nats-io/kv";
-import { connect, createInbox, headers, RequestError, TimeoutError } from "@nats-io/transport-node";
+import { createInbox, headers } from "@nats-io/transport-node";
+import { connect, isTemporary, replicas, retry } from "./cluster_client.mjs";
 
-const servers = (process.env.NATS_URL ?? "nats://127.0.0.1:4222").split(",");
-const replicas = Number(process.env.REPLICAS ?? 1);
 const BUCKET = "example_locks";
 const LEASE_MS = 10_000; // the time to reconnect if our server fails
-
-function isUnavailable(error) {
-  const isUnanswered = (cause) => cause instanceof TimeoutError || cause instanceof RequestError;
-  return error.status === 503 || isUnanswered(error) || isUnanswered(error.cause);
-}
 
 class Lock {
   // Grows with each holder. A paused or disconnected holder may not know that it has lost the
@@ -53,7 +47,7 @@ class Lock {
         if (await this.tryAcquire(holder)) return;
         await this.#untilDeleted();
       } catch (error) {
-        if (!isUnavailable(error)) throw error;
+        if (!isTemporary(error)) throw error;
         await sleep(200);
       }
     }
@@ -98,8 +92,8 @@ class Lock {
 }
 
 async function candidate() {
-  const nc = await connect({ servers });
-  const bucket = await new Kvm(nc).create(BUCKET, { replicas });
+  const nc = await connect();
+  const bucket = await retry(() => new Kvm(nc).create(BUCKET, { replicas }));
   return { nc, lock: new Lock(nc, bucket, "scheduler") };
 }
 

@@ -4,24 +4,20 @@ It uses leases, a Holdwater extension."""
 
 import asyncio
 import json
-import os
 import time
 from contextlib import suppress
 from dataclasses import dataclass
 
 import nats
+from cluster_client import REPLICAS, connect, is_temporary, retry
 from nats.aio.client import Client
 from nats.aio.subscription import Subscription
-from nats.errors import NoRespondersError
-from nats.js.errors import APIError, NoStreamResponseError, ServiceUnavailableError
+from nats.js.errors import APIError
 from nats.js.kv import KeyValue
 
-SERVERS = os.environ.get("NATS_URL", "nats://127.0.0.1:4222").split(",")
-REPLICAS = int(os.environ.get("REPLICAS", "1"))
 BUCKET = "example_locks"
 LEASE_SECONDS = 10  # the time to reconnect if our server fails
 WRONG_LAST_SEQUENCE = 10071
-UNAVAILABLE = (TimeoutError, NoRespondersError, NoStreamResponseError, ServiceUnavailableError)
 
 
 @dataclass
@@ -55,11 +51,16 @@ class Lock:
 
     async def acquire(self, holder: str) -> None:
         while True:
+            # nats-py would send an attempt after the reconnect, but not the end of its inbox.
+            while self.nc.is_reconnecting:
+                await asyncio.sleep(0.2)
             try:
                 if await self.try_acquire(holder):
                     return
                 await self._until_deleted()
-            except UNAVAILABLE:
+            except Exception as error:
+                if not is_temporary(error):
+                    raise
                 await asyncio.sleep(0.2)
 
     async def release(self) -> None:
@@ -101,8 +102,9 @@ class Lock:
 
 
 async def candidate() -> Lock:
-    nc = await nats.connect(SERVERS)
-    bucket = await nc.jetstream().create_key_value(bucket=BUCKET, replicas=REPLICAS)
+    nc = await connect()
+    js = nc.jetstream()
+    bucket = await retry(lambda: js.create_key_value(bucket=BUCKET, replicas=REPLICAS))
     return Lock(nc, bucket, "scheduler")
 
 

@@ -31,7 +31,7 @@ from wire import Wire
 EXAMPLES = ROOT / "examples"
 MODULES = EXAMPLES / "javascript/node_modules"
 GUIDES = ("key-value", "objects", "streams")
-RECIPES = ("job_queue", "rate_limiter", "bounded_cache", "sessions")
+RECIPES = ("job_queue", "rate_limiter", "bounded_cache", "sessions", "leader_election")
 ONE, THREE, INIT = "one server", "three servers", "init's cluster"
 LANGUAGES = {
     "sh": ("guide.sh", ["bash", "-euo", "pipefail"]),

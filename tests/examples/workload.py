@@ -78,7 +78,7 @@ async def take_turns(name, holders=[], tokens=[0]):
     bucket = await retry(lambda: nc.jetstream().create_key_value(bucket=leader_election.BUCKET, replicas=REPLICAS))
     lock = leader_election.Lock(nc, bucket, "turn")
     async for _ in rounds("locked"):
-        await retry(lambda: lock.acquire(name))
+        await lock.acquire(name)
         assert not holders and lock.token > tokens[-1], (name, lock.token, holders, tokens[-1])
         holders.append(name), tokens.append(lock.token)
         lost = asyncio.create_task(lock.until_lost())  # not cancelled: nats-py can swallow that
