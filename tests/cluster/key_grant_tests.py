@@ -440,8 +440,9 @@ def a_service_answers_in_parts_and_a_key_reaches_its_own_inbox(context):
         with log_in(n2, of_service) as service, log_in(n3, of_shop) as shop, log_in(n1, of_shop) as second:
             service.sub("help")
             for caller in (shop, admin):
-                inbox = caller.new_inbox()
-                reply = until_heard(caller, "help", service, reply=inbox).reply
+                until_heard(caller, "help", service)
+                caller.pub("help", "parts", inbox := caller.new_inbox())
+                reply = service.take(lambda op: is_message(op) and op.data == b"parts").reply
                 for part in range(100):
                     service.pub(reply, str(part))
                 assert [int(caller.take(lambda op, inbox=inbox: is_message(op) and op.subject == inbox).data) for _ in range(100)] == list(range(100))
