@@ -14,6 +14,7 @@
 #include "jetstream/stream/usage.h"
 #include "journal/maintenance/scrubber.h"
 #include "journal/progress.h"
+#include "journal/store_memory.h"
 #include "journal/store_space.h"
 #include "leafnode/leafnodes.h"
 #include "monitor/gather.h"
@@ -47,6 +48,7 @@ typedef struct Healthz {
     uint64_t damaged_bytes; /* that the scrubber knows of */
     Buf offline;            /* for readiness and a full store: the streams that are offline */
     bool needs_repair, has_losses;
+    bool is_memory_full;
     bool is_over_limit[2]; /* by Storage; only in a cluster */
     int64_t clock_skew_ns;
     const char *dir, *failure; /* of the log */
@@ -90,6 +92,7 @@ static void visit(Gather *gather, Worker *here) {
         journal_scrub_status(js->store, &scrub);
         all->damaged_bytes = scrub.damaged_bytes;
         all->needs_repair = journal_store_needs_repair(js->store);
+        all->is_memory_full = journal_memory_state(js->journal) == MEMORY_FULL;
         all->clock_skew_ns = cluster_clock_skew_ns(js->clock);
         for (Storage storage = 0; storage < sizeof all->is_over_limit; storage++)
             all->is_over_limit[storage] =
@@ -223,6 +226,9 @@ static void write_healthy(Page *page, const Healthz *all, const MonitorFacts *fa
                    SLICE_ARG(all->facts->bucket_warning));
     if (all && all->journal == ERR_FULL)
         buf_printf(&warning, "%sJetStream store is out of space", warning.len ? "; " : "");
+    if (all && all->is_memory_full)
+        buf_printf(&warning, "%sthe server's memory is full: give it more, or delete data",
+                   warning.len ? "; " : "");
     for (Storage storage = 0; all && storage < sizeof all->is_over_limit; storage++)
         if (all->is_over_limit[storage])
             buf_printf(&warning,

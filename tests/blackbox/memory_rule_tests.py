@@ -136,7 +136,10 @@ def a_memory_bucket_is_refused_in_time_and_takes_keys_again_after_a_purge(contex
         stored, error = publish_all(server.port, puts(range(10**6)))
         assert (error["err_code"], error["description"]) == (10023, FULL)
         assert server.metric("holdwater_memory_full") == 1
-        with Wire(server.port) as wire:  # each second key, so that no page becomes free
+        assert "the server's memory is full" in server.get("/healthz")["warning"]
+        with Wire(server.port) as wire:
+            assert wire.api("STREAM.CREATE.S", {"name": "S"})["error"]["description"] == FULL
+            # Each second key, so that no page becomes free.
             assert wire.api("STREAM.PURGE.KV_b", {"filter": "$KV.b.1.>"})["purged"] > stored // 3
         until(lambda: "memory is back" in server.log_text(), "writes to resume")
         more = range(10**6, 10**6 + stored // 8)

@@ -6,6 +6,7 @@
 #include "jetstream/object/object_memory.h"
 #include "jetstream/object/write/chunk_writer.h"
 #include "jetstream/stream/usage.h"
+#include "journal/store_memory.h"
 #include "tls/tls_codec.h"
 
 /* Estimates for what cannot be measured. A transfer has more in flight only out of other pools. */
@@ -210,13 +211,19 @@ static bool reserve_for_head(S3Request *request) {
     return try_reserve(connection, length ? OBJECT_CHUNK_BYTES + 2 * length : 0, SHARE_ALL);
 }
 
+/* Once the server's memory is scarce, requests share only what it has left. */
+static void note_other_memory(const JetStream *js) {
+    const MemoryRoom room = journal_memory_room(js->journal);
+    object_memory_note_streams(room.for_reads ? usage_of_server(js, STORAGE_MEMORY) : room.need);
+}
+
 bool s3_admit(S3Request *request, bool has_login) {
     S3Connection *connection = request->connection;
     if (connection->usage.state == USAGE_ADMITTED)
         return true;
     s3_usage_enter(connection, USAGE_ADMITTED, has_login);
     if (request->home->jetstream)
-        object_memory_note_streams(usage_of_server(request->home->jetstream, STORAGE_MEMORY));
+        note_other_memory(request->home->jetstream);
     const bool has_room = has_login ? is_within(POOL_CALLS, SHARE_ALL)
                                     : is_within(POOL_CALLS, SHARE_UPLOAD) &&
                                           is_within_half(connection, &anonymous_requests);

@@ -26,6 +26,7 @@
 #include "jetstream/message/stream_read.h"
 #include "jetstream/stream/roster.h"
 #include "jetstream/stream/usage.h"
+#include "journal/store_memory.h"
 #include "proto/headers.h"
 #include "proto/timefmt.h"
 
@@ -119,6 +120,8 @@ ApiError catalog_check_limits(const ApiCall *call, const StreamConfig *config,
         return error;
     if (!old && call->js->catalog->group_last >= group_max(call->js->catalog))
         return api_error(JSInsufficientResourcesErr);
+    if (!old && journal_memory_state(call->js->journal) == MEMORY_FULL)
+        return api_error_no_memory();
     if (is_counted || more > 0)
         account = sum_taken(call->js->catalog, call->account, config->storage);
     if (is_counted && account.streams >= mine->max_streams)

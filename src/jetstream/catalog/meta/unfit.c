@@ -10,6 +10,7 @@
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/stream/usage.h"
 #include "journal/raft/replica.h"
+#include "journal/store_memory.h"
 #include "store/log/log_stats.h"
 
 /* An older release reports only a disk that hangs. Its writes are taken to need so long, so that
@@ -61,7 +62,8 @@ static void note_room(const JetStream *js) {
     RoomNews news = {.mail.arrive = take_room_news};
 
     for (Storage storage = 0; storage < sizeof news.lacks_room; storage++)
-        news.lacks_room[storage] = usage_lacks_room(js, storage, js->lacks_room[storage]);
+        news.lacks_room[storage] = usage_lacks_room(js, storage, js->lacks_room[storage]) ||
+                                   journal_memory_state(js->journal) == MEMORY_FULL;
     if (memcmp(news.lacks_room, js->lacks_room, sizeof news.lacks_room) == 0)
         return;
     for (unsigned i = 0; i < js->home->count; i++) {
