@@ -208,6 +208,15 @@ def runbook_for_a_lost_region(context):
 
 
 @test(only_ours=True)
+def runbook_for_a_region_that_never_returns(context):
+    with on_call(context, PAGE, west=("w1", "w2", "w3")) as (regions, runbook):
+        for server in list(regions)[:3]:
+            wipe(server)
+        runbook.shell("echo yes | " + commands_by_section(PAGE).get("A region is lost")[0])
+        until(lambda: '"success":true' in runbook.run("The region never returns"), "the removal")
+
+
+@test(only_ours=True)
 def runbook_for_a_lost_hub(context):
     sides = Cluster(context.binary, 0, jetstream=True)
     hub, leaf = (sides.add(name, routes=[]) for name in ("hub", "leaf"))
