@@ -8,6 +8,7 @@
 #include <linux/fiemap.h>
 #include <linux/fs.h>
 #include <linux/magic.h>
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -40,9 +41,9 @@ enum {
     /* The largest page of the page cache. One bad sector fails all reads of its page. */
     LARGE_PAGE_BYTES = 2 * 1024 * 1024,
     UNCACHED_AT_ONCE = 256 * 1024,
-    /* A file's read errors are logged once in that time. Files share so many timers. */
+    /* A file's read errors are logged once in that time, and those of so many files at most. */
     READ_ERROR_QUIET_S = 60,
-    READ_ERROR_TIMERS = 16,
+    READ_ERROR_FILES = 32,
     FILE_MODE = 0600, /* what is stored is nobody else's business */
     DIR_MODE = 0700,
 };
@@ -175,24 +176,43 @@ static ProcLink link_of(int fd) {
     return link;
 }
 
+static bool is_read_error_due(const struct stat *file) {
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    static struct Logged {
+        dev_t device;
+        ino_t inode;
+        uint64_t quiet_until_ns;
+    } logged[READ_ERROR_FILES];
+    const uint64_t now_ns = clock_mono_ns();
+    struct Logged *unused = NULL;
+    bool is_known = false;
+
+    pthread_mutex_lock(&lock);
+    for (struct Logged *at = logged; at < logged + READ_ERROR_FILES; at++)
+        if (now_ns >= at->quiet_until_ns)
+            unused = at;
+        else
+            is_known |= at->device == file->st_dev && at->inode == file->st_ino;
+    const bool is_due = unused && !is_known;
+    if (is_due)
+        *unused = (struct Logged){file->st_dev, file->st_ino,
+                                  now_ns + (uint64_t)READ_ERROR_QUIET_S * NS_PER_S};
+    pthread_mutex_unlock(&lock);
+    return is_due;
+}
+
 /* Callers pass on only a Status, so this is the one place that can name the file. */
 static Status report_read_error(int fd, uint64_t offset) {
-    static _Atomic uint64_t quiet_until_ns[READ_ERROR_TIMERS];
     const int why = errno;
     char path[PATH_MAX], reason[128];
     struct stat info;
 
-    if (fstat(fd, &info) == 0 && S_ISREG(info.st_mode)) {
-        _Atomic uint64_t *until_ns = &quiet_until_ns[info.st_ino % READ_ERROR_TIMERS];
-        const uint64_t now_ns = clock_mono_ns();
+    if (fstat(fd, &info) == 0 && S_ISREG(info.st_mode) && is_read_error_due(&info)) {
         const ssize_t len = readlink(link_of(fd).path, path, sizeof path);
-        if (len > 0 && now_ns >= atomic_load(until_ns)) {
-            atomic_store(until_ns, now_ns + (uint64_t)READ_ERROR_QUIET_S * NS_PER_S);
-            LOG_WARNING("a file gives a read error",
-                        "path=%.*s near=%llu why=\"%s\" next=\"check the disk and the kernel log\"",
-                        (int)len, path, (unsigned long long)offset,
-                        strerror_r(why, reason, sizeof reason));
-        }
+        LOG_WARNING("a file gives a read error",
+                    "path=%.*s near=%llu why=\"%s\" next=\"check the disk and the kernel log\"",
+                    len > 0 ? (int)len : 0, path, (unsigned long long)offset,
+                    strerror_r(why, reason, sizeof reason));
     }
     errno = why;
     return ERR_IO;

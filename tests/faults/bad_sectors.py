@@ -2,6 +2,7 @@
 import glob
 import json
 import os
+import shutil
 import subprocess
 
 from layer import READ, SECTOR
@@ -40,6 +41,14 @@ def spoil_message(server, seq):
     raise AssertionError("the log lacks the message")
 
 
+def give_similar_inodes(first, second, spare_folder):
+    """Their numbers end with the same four bits, so a small table by hash would take them for one file."""
+    for number in range(1000):
+        copy = shutil.copy(second, f"{spare_folder}/copy{number}")
+        if (os.stat(copy).st_ino - os.stat(first).st_ino) % 16 == 0:
+            return os.replace(copy, second)
+
+
 def tool(server, *words):
     """It sees the same disk."""
     return subprocess.run([server.binary, *words, "-c", f"{server.dir}/server.conf"], env=os.environ | server.env,
@@ -76,6 +85,7 @@ def a_start_does_without_one_unreadable_copy_of_super_and_names_both(context):
             server.start()
             assert not unreadable(server)
         server.kill()
+        give_similar_inodes(server.store("SUPER.a"), server.store("SUPER.b"), server.dir)
         server.rule(READ, SECTOR, error=0, pattern="SUPER.")
         refused = tool(server)
         said = refused.stderr + server.log_text()[-2000:]
