@@ -38,6 +38,7 @@ struct StoreMemory {
     /* Whoever has set is_measuring writes these, and any thread reads the atomic ones. */
     AtomicCount is_measuring, measure_at_ns;
     AtomicCount state, need, limit;
+    AtomicCount for_saving; /* of the need: what writing the new messages' index will take */
     AtomicCount is_scarce; /* the need has reached the level `slow`, and not fallen below `early` */
     uint64_t awaited;      /* MEMORY_WAIT: the number of a checkpoint */
     uint64_t waiting_ns, saving_ns; /* since when; when that was last seen unfinished */
@@ -120,11 +121,12 @@ MemoryRoom journal_memory_room(const Journal *journal) {
     const StoreMemory *memory = journal->store->memory;
     const MemoryBudget budget = budget_of(memory);
     const uint64_t need = atomic_count_get(&memory->need);
+    const uint64_t for_saving = atomic_count_get(&memory->for_saving);
 
     return (MemoryRoom){.limit = atomic_count_get(&memory->limit),
                         .need = need,
                         .for_reads = minus_or_zero(budget.slow, need),
-                        .for_merge = minus_or_zero(budget.last, need)};
+                        .for_merge = minus_or_zero(budget.last + for_saving, need)};
 }
 
 uint64_t journal_heap_changes_max(const Journal *journal) {
@@ -174,11 +176,13 @@ static MemoryBudget measure(StoreMemory *memory, uint64_t *out_need) {
     const MemoryUse use = memory->measure();
     const MemoryBudget budget = memory_budget(use.limit);
     const uint64_t unused = atomic_count_get(&memory->unused), unused_max = budget.margin / 3;
+    const uint64_t for_saving = memory_for_saving(atomic_count_get(&memory->unsaved));
 
     *out_need =
         minus_or_zero(use.size, use.cache_bytes + (unused < unused_max ? unused : unused_max)) +
         atomic_count_get(&memory->state_bytes) + atomic_count_get(&memory->unsaved_bytes) +
-        memory_for_saving(atomic_count_get(&memory->unsaved));
+        for_saving;
+    atomic_count_set(&memory->for_saving, for_saving);
     atomic_count_set(&memory->limit, use.limit);
     atomic_count_set(&memory->need, *out_need);
     if (*out_need >= budget.slow || *out_need < budget.early)

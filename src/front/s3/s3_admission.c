@@ -214,7 +214,7 @@ static bool reserve_for_head(S3Request *request) {
 /* Once the server's memory is scarce, requests share only what it has left. */
 static void note_other_memory(const JetStream *js) {
     const MemoryRoom room = journal_memory_room(js->journal);
-    object_memory_note_streams(room.for_reads ? usage_of_server(js, STORAGE_MEMORY) : room.need);
+    object_memory_note_others(room.for_reads ? usage_of_server(js, STORAGE_MEMORY) : room.need);
 }
 
 bool s3_admit(S3Request *request, bool has_login) {

@@ -41,20 +41,20 @@ static const struct {
                               "S3 responses are cut off because their clients do not read them:"},
 };
 
-static AtomicCount limit = {UINT64_MAX}, of_streams, taken[OBJECT_POOLS];
+static AtomicCount limit = {UINT64_MAX}, of_others, taken[OBJECT_POOLS];
 static AtomicCount overloads[OBJECT_OVERLOADS], reported_interval[OBJECT_OVERLOADS];
 
 void object_memory_set_limit(uint64_t bytes) {
     atomic_count_set(&limit, bytes);
 }
 
-void object_memory_note_streams(uint64_t bytes) {
-    atomic_count_set(&of_streams, bytes);
+void object_memory_note_others(uint64_t bytes) {
+    atomic_count_set(&of_others, bytes);
 }
 
 uint64_t object_memory_size(ObjectPool pool) {
     const uint64_t all = atomic_count_get(&limit);
-    const uint64_t left = all / 16 + minus_or_zero(all - all / 16, atomic_count_get(&of_streams));
+    const uint64_t left = all / 16 + minus_or_zero(all - all / 16, atomic_count_get(&of_others));
 
     return least_nonzero(left / SIZES[pool].divisor, SIZES[pool].bytes_max);
 }

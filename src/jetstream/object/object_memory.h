@@ -29,8 +29,8 @@ typedef enum ObjectPool {
 
 /* Sizes the pools for the memory that the process may use. Until then that counts as unlimited. */
 void object_memory_set_limit(uint64_t bytes);
-/* What memory streams hold does not count for the pools. A sixteenth of the limit always does. */
-void object_memory_note_streams(uint64_t bytes);
+/* What others hold of it does not count for the pools. A sixteenth of the limit always does. */
+void object_memory_note_others(uint64_t bytes);
 uint64_t object_memory_size(ObjectPool pool);
 uint64_t object_memory_taken(ObjectPool pool);
 
