@@ -37,6 +37,7 @@ grants-killed, key-grants-killed (stored keys with grants and old secrets, in th
 rotated-grants-killed, key-rotated-grants-killed (the same with several old secrets),
 deletes-killed, key-deletes-killed (deletes in the log that passed max_bytes),
 leases-killed, key-leases-killed (streams that keep their leases beyond max_msgs, by the checkpoint and by the log),
+ids-killed, key-ids-killed (an expiry that forgets message ids, in the log),
 hole-killed, key-hole-killed, v030-hole-killed (the check zeroes a part of the log, with and without notes of outcomes),
 cluster-evacuated, key-cluster-evacuated (evacuated servers, in the checkpoint and behind it),
 cluster-jumped, key-cluster-jumped (restored at level 11: jumps in checkpoints, index files and the log),
@@ -58,6 +59,7 @@ import evacuated_store  # noqa: E402
 import failover_store  # noqa: E402
 import grants_store  # noqa: E402
 import hole_store  # noqa: E402
+import ids_store  # noqa: E402
 import jumped_store  # noqa: E402
 import keys_store  # noqa: E402
 import leases_store  # noqa: E402
@@ -531,6 +533,11 @@ def make_deletes(binary, name):
         pack(name, folder, deletes_store.make(binary, name, f"{folder}/store"))
 
 
+def make_ids(binary, name):
+    with tempfile.TemporaryDirectory() as folder:
+        pack(name, folder, ids_store.make(binary, name, f"{folder}/store"))
+
+
 def make_leases(binary, name):
     with tempfile.TemporaryDirectory() as folder:
         pack(name, folder, leases_store.make(binary, name, f"{folder}/store"))
@@ -667,6 +674,8 @@ def check_fixture(binary, file):
         wrong = list(grants_store.check(binary, f"{FIXTURES}/{file}", differences))
     elif "-deletes-" in name:
         wrong = deletes_store.check(binary, f"{FIXTURES}/{file}")
+    elif "-ids-" in name:
+        wrong = ids_store.check(binary, f"{FIXTURES}/{file}")
     elif "-leases-" in name:
         wrong = leases_store.check(binary, f"{FIXTURES}/{file}")
     elif "-hole-" in name:
@@ -687,6 +696,7 @@ def main():
         maker = make_cluster if "-cluster-" in options.make else make_target if options.make.endswith("-target") else make
         maker = make_grants if "-grants-" in options.make else maker
         maker = make_leases if "-leases-" in options.make else maker
+        maker = make_ids if "-ids-" in options.make else maker
         maker = make_hole if "-hole-" in options.make else maker
         (make_versions if "-versions-" in options.make else make_deletes if "-deletes-" in options.make else maker)(options.binary, options.make)
         return 0
