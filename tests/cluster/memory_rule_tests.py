@@ -30,6 +30,13 @@ def until_current(member, messages):
     until(lambda: member.get("/jsz")["messages"] == messages, f"{member.name} to catch up")
 
 
+def why_not_created(wire):
+    reply = wire.api("STREAM.CREATE.R2", {"name": "R2", "num_replicas": 2})
+    if "error" not in reply:
+        ask(wire, "STREAM.DELETE.R2")
+    return reply.get("error", {}).get("description", "")
+
+
 @test(only_ours=True)
 def followers_keep_up_and_catch_up_within_their_memory(context):
     with replicated.three(context, SMALL_SEGMENTS, "workers: 2\n") as cluster:
@@ -66,6 +73,10 @@ def a_leader_refuses_messages_for_which_its_followers_have_no_memory(context):
         stored, error = publish_all(leader.client_port, with_ids(b"i", range(10**6)))
         assert (error["err_code"], error["description"]) == (10023, FULL)
         with leader.wire() as wire:
+            until(lambda: "memory is full" in why_not_created(wire), "the followers' reports")
+            for name in "ABC":
+                made = ask(wire, f"STREAM.CREATE.{name}", {"name": name})
+                assert made["cluster"]["leader"] == leader.name
             config = ask(wire, "STREAM.INFO.I")["config"] | {"duplicate_window": 10**9}
             ask(wire, "STREAM.UPDATE.I", config)
         until(lambda: publish_all(leader.client_port, [(b"i", b"", b"v")])[0], "writes to resume")

@@ -120,7 +120,8 @@ ApiError catalog_check_limits(const ApiCall *call, const StreamConfig *config,
         return error;
     if (!old && call->js->catalog->group_last >= group_max(call->js->catalog))
         return api_error(JSInsufficientResourcesErr);
-    if (!old && journal_memory_state(call->js->journal) == MEMORY_FULL)
+    if (!old && !call->js->catalog->members &&
+        journal_memory_state(call->js->journal) == MEMORY_FULL)
         return api_error_no_memory();
     if (is_counted || more > 0)
         account = sum_taken(call->js->catalog, call->account, config->storage);

@@ -2,6 +2,7 @@
  * reservations and new replicas pass. Each server measures its own, and reports it each second. */
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
 /* The arrays are by Storage. */
@@ -10,6 +11,7 @@ typedef struct ServerRoom {
     uint64_t stored[2]; /* of messages, as they count against those */
     /* journal/volume_room.h. The size is 0 if the server's release does not report it. */
     uint64_t volume_size, volume_used;
+    bool is_memory_full; /* of the process: it refuses new data */
 } ServerRoom;
 
 /* How much of a limit or a volume something may fill. */

@@ -6,6 +6,7 @@
 #include "io/clock.h"
 #include "jetstream/consumer/consumer_set.h"
 #include "jetstream/stream/stream_parts.h"
+#include "journal/store_memory.h"
 #include "journal/volume_room.h"
 
 enum { FILE_OVERHEAD = 22 + 8, FILE_HEADERS_OVERHEAD = 4, MEMORY_OVERHEAD = 16 };
@@ -198,7 +199,9 @@ static uint64_t server_limit(const JetStream *js, Storage storage) {
 
 ServerRoom usage_server_room(const JetStream *js) {
     const VolumeRoom volume = journal_volume_room(js->journal);
-    ServerRoom room = {.volume_size = volume.size, .volume_used = volume.used};
+    ServerRoom room = {.volume_size = volume.size,
+                       .volume_used = volume.used,
+                       .is_memory_full = journal_memory_state(js->journal) == MEMORY_FULL};
 
     for (Storage storage = 0; storage < sizeof room.limit / sizeof room.limit[0]; storage++) {
         room.limit[storage] = server_limit(js, storage);

@@ -28,7 +28,7 @@ typedef struct __attribute__((packed)) ReportHead {
 
 typedef struct __attribute__((packed)) ReportTail {
     uint64_t file_bytes, memory_bytes, volume_size, volume_used; /* as in ServerRoom */
-    uint8_t has_failed_disk;
+    uint8_t has_failed_disk, is_memory_full;
 } ReportTail;
 
 FoundingServer neighbours_own_facts(const CatalogCluster *cluster) {
@@ -72,9 +72,12 @@ void neighbours_tell_report(const CatalogCluster *cluster) {
     const JetStreamOptions *options = catalog->js->options;
     FoundingServer own = neighbours_own_facts(cluster);
     const ServerRoom room = usage_server_room(catalog->js);
-    const ReportTail tail = {room.stored[STORAGE_FILE], room.stored[STORAGE_MEMORY],
-                             room.volume_size, room.volume_used,
-                             unfit_has_failed_disk(catalog, &cluster->disk)};
+    const ReportTail tail = {room.stored[STORAGE_FILE],
+                             room.stored[STORAGE_MEMORY],
+                             room.volume_size,
+                             room.volume_used,
+                             unfit_has_failed_disk(catalog, &cluster->disk),
+                             room.is_memory_full};
     Buf body = {0};
     ReportHead head = {
         .store = own.store,
@@ -290,7 +293,8 @@ static void read_report_tail(Slice tail, MemberReport *report, FoundingServer *f
     report->room = (ServerRoom){
         .stored = {[STORAGE_FILE] = last.file_bytes, [STORAGE_MEMORY] = last.memory_bytes},
         .volume_size = last.volume_size,
-        .volume_used = last.volume_used};
+        .volume_used = last.volume_used,
+        .is_memory_full = last.is_memory_full != 0};
 }
 
 void neighbours_on_report(CatalogCluster *cluster, Slice name, Slice body) {

@@ -258,6 +258,8 @@ static Obstacle check_limits(const Planner *planner, const PlanStream *stream,
         return OBSTACLE_NONE;
     if (!planner->ignores_room && !has_room(planner, stream, server, need))
         return OBSTACLE_ROOM;
+    if (server->room.is_memory_full && need != NEED_NOTHING)
+        return OBSTACLE_MEMORY;
     return stream->replicas > 1 && planner->ha_assets_max > 0 &&
                    server->load.ha_assets >= planner->ha_assets_max
                ? OBSTACLE_HA_ASSETS
@@ -442,6 +444,7 @@ static void write_why(Buf *out, const Choice *choice) {
         {OBSTACLE_OFFLINE, "peer offline"},          {OBSTACLE_EXCLUDED, "exclude tag set"},
         {OBSTACLE_ROOM, "insufficient storage"},     {OBSTACLE_ZONE, "server tag not unique"},
         {OBSTACLE_HA_ASSETS, "miscellaneous issue"}, {OBSTACLE_EVACUATED, "peer evacuated"},
+        {OBSTACLE_MEMORY, "memory is full"},
     };
 
     buf_append_lit(out, "no suitable peers for placement");
@@ -484,6 +487,7 @@ const char *obstacle_text(Obstacle obstacle) {
         [OBSTACLE_TAGS] = "lacks the stream's tags",
         [OBSTACLE_OFFLINE] = "is offline",
         [OBSTACLE_ROOM] = "lacks room",
+        [OBSTACLE_MEMORY] = "has no memory for more data",
         [OBSTACLE_HA_ASSETS] = "is at max_ha_assets",
         [OBSTACLE_ZONE] = "is in the zone of another replica",
         [OBSTACLE_ACCOUNT] = "lacks the account",

@@ -75,6 +75,8 @@ static const char *text_for_cluster(Obstacle obstacle) {
         return "the servers there are evacuated, or have the tag !jetstream";
     case OBSTACLE_ROOM:
         return "no server there has room";
+    case OBSTACLE_MEMORY:
+        return "no server there has memory for more data";
     case OBSTACLE_HA_ASSETS:
         return "the servers there are at max_ha_assets";
     case OBSTACLE_ACCOUNT:
