@@ -322,8 +322,39 @@ static void the_order_stays_right_when_an_index_file_is_not_written(void **state
     follow_index_files(true);
 }
 
+/* Each turn adds more changes than its time allows to carry over. */
+static void an_index_file_is_taken_into_use_under_any_load(void **state) {
+    (void)state;
+    enum { KEYS = 4000, EACH_TURN = 100, TURNS_MAX = 20 };
+    Stream *stream = world_stream(COUNTED);
+    Frozen frozen;
+    char subject[32];
+    unsigned turns = 0;
+
+    for (unsigned i = 0; i < KEYS; i++) {
+        (void)snprintf(subject, sizeof subject, "s.%u", i);
+        (void)world_request(stream, subject, "Nats-Incr: 1\n", "");
+    }
+    begin_freeze(stream, 1, &frozen);
+    for (; stream->parts->build && turns < TURNS_MAX; turns++) {
+        for (unsigned i = 0; i < EACH_TURN; i++) {
+            (void)snprintf(subject, sizeof subject, "s.%u", turns * EACH_TURN + i);
+            (void)world_request(stream, subject, "Nats-Incr: 1\n", "");
+        }
+        world.mono_step_ns = NS_PER_MS;
+        (void)world_run_ready();
+        world.mono_step_ns = 0;
+    }
+    assert_in_range(turns, 2, TURNS_MAX - 1);
+    end_freeze(stream);
+    buf_done(&frozen.state);
+    stream_free(stream);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(an_index_file_is_taken_into_use_under_any_load,
+                                        script_setup, script_teardown),
         cmocka_unit_test_setup_teardown(sums_are_right_on_a_run_and_without_it, script_setup,
                                         script_teardown),
         cmocka_unit_test_setup_teardown(schedules_on_a_run_fire_with_it_and_without, script_setup,
