@@ -88,6 +88,7 @@ struct Walk {
     Buf *out;
     size_t count;
     bool is_extension; /* all fields of the request are ours */
+    bool takes_null_for_unknown;
 };
 
 static const JsonField *find_field(const JsonSchema *schema, Slice name) {
@@ -108,7 +109,9 @@ static bool walk_object(Walk *walk, Slice object, const JsonSchema *schema) {
     for (size_t at = 0; begins_with(object, '{') && json_next_member(object, &at, &raw, &value);) {
         const Slice name = slice_find(raw, '\\') < raw.len ? json_unescape(raw, walk->arena) : raw;
         const JsonField *field = find_field(schema, name);
-        if (!field && !walk->on_unknown(walk, schema, name))
+        const bool is_unknown =
+            !field || (walk->takes_null_for_unknown && slice_equal(value, LIT("null")));
+        if (is_unknown && !walk->on_unknown(walk, schema, name))
             return false;
         if (!field || field->kind != JSON_OBJECTS || !begins_with(value, '['))
             continue;
@@ -152,8 +155,9 @@ static bool list_unknown(Walk *walk, const JsonSchema *schema, Slice name) {
     return true;
 }
 
-size_t unknown_fields_write(Buf *out, Slice body, const JsonSchema *schema, Arena *arena) {
-    Walk walk = {.on_unknown = list_unknown, .arena = arena, .out = out};
+size_t ignored_fields_write(Buf *out, Slice body, const JsonSchema *schema, Arena *arena) {
+    Walk walk = {
+        .on_unknown = list_unknown, .arena = arena, .out = out, .takes_null_for_unknown = true};
     (void)walk_body(&walk, body, schema);
     return walk.count;
 }

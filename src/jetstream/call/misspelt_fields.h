@@ -10,7 +10,8 @@
  * no JSON passes. O(length of the body). */
 ApiError misspelt_fields_check(const ApiCall *call, const JsonSchema *schema);
 
-/* Appends the paths of the fields that the schema lacks, as JSON strings with commas between them:
- * "note","ops[1].id". Returns their number, of which it writes UNKNOWN_FIELDS_LISTED at most. */
+/* Appends the paths of the fields that the schema lacks or that are null, as JSON strings with
+ * commas between them: "note","ops[1].id". Returns their number, of which it writes
+ * UNKNOWN_FIELDS_LISTED at most. */
 enum { UNKNOWN_FIELDS_LISTED = 100 };
-size_t unknown_fields_write(Buf *out, Slice body, const JsonSchema *schema, Arena *arena);
+size_t ignored_fields_write(Buf *out, Slice body, const JsonSchema *schema, Arena *arena);

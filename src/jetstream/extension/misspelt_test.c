@@ -161,6 +161,8 @@ static void other_unknown_names_pass_and_a_transaction_lists_them(void **state) 
         {GET, H("HW-Model: 1\r\nTimeout: 1"), "", "Nats-Sequence: 7|"},
         {OBJECT, NULL, "{\"name\":\"a\",\"note\":1}", "404 No Bucket"},
         {API "CONSUMER.RESET.KV_b.c", NULL, "{\"sequence\":1}", "\"reset_seq\""},
+        {TXN, NULL, OPS("\"expected_seq\" : null ,\"text\":\"null\",\"value\":null"),
+         "\"seq\":8}],\"ignored\":[\"ops[0].expected_seq\",\"ops[0].value\"]}"},
         {TXN, NULL, "{\"ops\":[1,[],null],\"rev\":", "\"err_code\":10025"},
         {TXN, NULL, "{\"ops\":[1,[],null]}", "\"err_code\":10025"},
     };

@@ -42,7 +42,7 @@ static const JsonSchema body_schema = JSON_SCHEMA("Transaction", body_rows);
 Slice txn_ignored_fields(Slice body, Arena *arena) {
     Buf member = {0};
     buf_append_lit(&member, ",\"ignored\":[");
-    const size_t count = unknown_fields_write(&member, body, &body_schema, arena);
+    const size_t count = ignored_fields_write(&member, body, &body_schema, arena);
     buf_append_char(&member, ']');
     const Slice copy = count ? arena_copy(arena, buf_slice(&member)) : (Slice){0};
     buf_done(&member);
