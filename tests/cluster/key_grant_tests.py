@@ -7,11 +7,11 @@ from dataclasses import dataclass
 
 from read_replica_tests import IN_WEST, until_current, until_cut_off
 from regions import SuperCluster
-from rig import ask, healthy_cluster, store
+from rig import ACCOUNTS, ask, healthy_cluster, store
 from run import test
-from server import until
+from server import Server, until
 from stored_keys import credentials, key, log_in, until_level
-from wire import Msg
+from wire import Msg, Wire
 
 # Each key has the rights of those before it.
 KEYS = {
@@ -156,6 +156,7 @@ def table(ack):
         Row(OWNER, "--kv new:rwo", API + "STREAM.DELETE.KV_new"),
         Row(WRITER, "--kv new:rw", API + "STREAM.CREATE.KV_new", NEW),
         Row(OWNER, "--kv flags:rwo", API + "STREAM.UPDATE.KV_flags", FLAGS | {"metadata": {"holdwater.audit": "false"}}),
+        Row(OWNER, "--kv flags:rwo", API + "STREAM.UPDATE.KV_flags", FLAGS | {"metadata": {"holdwater.keep_edits": "true"}}),
         Row(OWNER, "--kv flags:rwo", API + "STREAM.UPDATE.KV_flags", FLAGS | {"max_msgs": 1}),
     ]
 
@@ -247,6 +248,18 @@ def grants_against_operations(context):
                 row.send(wire)
                 answer = wire.take(is_message)
                 assert has_mark(answer) if row.reads else all_data(admin) != before, (row, answer)
+
+
+@test(only_ours=True)
+def a_refusal_names_the_grant_that_is_enough_also_in_the_protocol_error(context):
+    """nats.js fails a request with that error, and asks for a bucket's info before it creates it."""
+    with Server(context.binary, ACCOUNTS) as server, Wire(server.port, credentials(key(server, "create shop --pub a"))) as wire:
+        for verb, lack in ("CREATE", "new:rw"), ("UPDATE", "new:rw"), ("INFO", "new:r, or :rw to create it"), ("DELETE", "new:rwo"):
+            assert wire.api(f"STREAM.{verb}.KV_new", NEW)["error"]["description"] == f"key shop lacks --kv {lack}"
+            assert [*wire.pending] == [f"-ERR 'Permissions Violation for Publish to \"{API}STREAM.{verb}.KV_new\": key shop lacks --kv {lack}'"]
+            wire.pending.clear()
+        wire.pub("b\x01", "")
+        assert wire.take().endswith("key shop lacks --pub b\\x01'")
 
 
 @test(only_ours=True)
@@ -481,6 +494,12 @@ def a_new_sub_closes_the_connections_that_lack_a_subscription(context):
             key(n1, "update shop --sub news --sub events.>")
             assert not any("-ERR" in op for wire in (lost, refused) for op in wire.until_closed())
             until_heard(admin, "news", whole)
+        key(n1, "update shop --sub events.*")
+        with log_in(n1, created) as refused:
+            refused.sub("events.>")
+            assert "Permissions Violation" in refused.take()
+            key(n1, "update shop --sub events.>")
+            refused.until_closed()
 
 
 @test(only_ours=True)

@@ -1,6 +1,7 @@
 #include "front/client/key/key_publish.h"
 
 #include "jetstream/client/requests.h"
+#include "proto/grants/bucket_grants.h"
 #include "proto/grants/key_grants.h"
 #include "proto/subject.h"
 
@@ -53,6 +54,19 @@ bool key_need_destination(KeyPublish *publish, Slice *subject) {
            key_need_subscribe(publish, *subject);
 }
 
+/* Any grant on a stream lets a key ask for it as it is. One that has none probably wants to create
+ * it, and some clients begin that with a request for its info. */
+static bool refuse_stranger(KeyPublish *publish) {
+    const bool is_info = publish->target.action == ACTION_INFO;
+    const Slice lack =
+        restriction_lack(publish->home, publish->rights->name, publish->target.stream,
+                         is_info ? BUCKET_ACCESS_READ : BUCKET_ACCESS_WRITE);
+
+    return refuse(publish,
+                  is_info ? turn_printf(publish->home, "%.*s, or :rw to create it", SLICE_ARG(lack))
+                          : lack);
+}
+
 bool key_publish_check(KeyPublish *publish, bool is_permitted) {
     const KeyTarget *target = &publish->target;
 
@@ -68,6 +82,6 @@ bool key_publish_check(KeyPublish *publish, bool is_permitted) {
         return (is_request || need_literal(publish, publish->subject)) &&
                key_check_headers(publish) && key_check_request(publish);
     if (target->stream.len && !key_need_access(publish, target->stream, target->access))
-        return false;
+        return target->access ? false : refuse_stranger(publish);
     return refuse_subject(publish, KEY_GRANT_PUB, publish->subject);
 }
