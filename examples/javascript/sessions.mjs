@@ -6,14 +6,18 @@ import { connect, replicas, retry } from "./cluster_client.mjs";
 
 const isConflict = (error) => [10071, 10164].includes(error.code);
 
-export function openSessions(nc) {
+export async function openSessions(nc) {
   const options = {
     ttl: 30 * 60_000, // also removes the markers of logouts
     markerTTL: 10 * 60_000, // tells watchers of expiry, and allows a TTL per key
     allow_direct: false, // gets go to the leader, so a login is valid at once through every server
     replicas,
   };
-  return retry(() => new Kvm(nc).create("example_sessions", options));
+  const sessions = await retry(() => new Kvm(nc).create("example_sessions", options));
+  // nats.js opens an existing bucket, whatever its options are.
+  const { markerTTL } = await retry(() => sessions.status());
+  if (!markerTTL) throw new Error("Run: nats kv edit example_sessions --marker-ttl 10m");
+  return sessions;
 }
 
 // ttl, if given, applies until the session is first used.

@@ -22,6 +22,7 @@ static const Setting SETTINGS[] = {
     {"read-replicas", "holdwater.read_replicas", VALUE_TEXT, "clusters with commas, or none"},
     {"evict", EVICT_KEY, VALUE_ON_OFF, "on or off"},
     {"sequence-jump", "holdwater.sequence_jump", VALUE_ON_OFF_DEFAULT, "on, off or default"},
+    {"keep-edits", "holdwater.keep_edits", VALUE_ON_OFF, "on or off"},
 };
 enum { SETTING_COUNT = sizeof SETTINGS / sizeof SETTINGS[0] };
 
@@ -128,8 +129,8 @@ int bucket_command_run(const Arguments *arguments) {
         count += given != NULL;
     }
     if (count == 0)
-        return arguments_refuse(arguments,
-                                "give --authors, --read-replicas, --evict or --sequence-jump");
+        return arguments_refuse(
+            arguments, "give --authors, --read-replicas, --evict, --sequence-jump or --keep-edits");
     Admin admin = admin_from_flags(arguments, "holdwater bucket set");
     const bool is_done = admin_connect(&admin, ADMIN_APP) && set_all(&admin.side, arguments);
 

@@ -14,7 +14,7 @@ from replicas import administer, as_operator, error_of, until_on
 from rig import ACCOUNTS, ask, healthy_cluster, store
 from run import test
 from server import HANG_S, Server, until
-from stored_keys import credentials, key, until_level
+from stored_keys import credentials, key, log_in, until_level
 from wire import Msg, Wire
 
 NATS = Path(__file__).resolve().parents[2] / ".deps/nats"
@@ -123,6 +123,66 @@ def declared_buckets_serve_as_caches_and_for_sessions(context):
         assert state["bytes"] <= 4096 and state["last_seq"] >= 100
         set_bucket(cluster["n3"], "cache --evict off")
         until(lambda: "it does not evict" in str(cluster["n1"].health()), cluster["n1"].health)
+
+
+@test(only_ours=True)
+def a_declared_bucket_drops_nothing_that_a_create_asks_for_in_silence(context):
+    def kv(name, **more):
+        return FLAGS | {"name": f"KV_{name}", "subjects": [f"$KV.{name}.>"]} | more
+
+    def until_logged(text):
+        until(lambda: any(text in member.log_text() for member in cluster), text)
+
+    minute, marker_ttl = 60 * 10**9, "subject_delete_marker_ttl"
+    declared = 'buckets: [{ name: plain, kind: kv }, { name: marked, kind: kv, marker_ttl: "1m" }]'
+    with healthy_cluster(context.binary, conf=declared) as cluster, cluster["n2"].wire() as wire:
+        before = config_of(wire, "KV_plain")
+        for field, value in {
+            marker_ttl: minute, "max_msg_size": 100, "max_msgs": 5, "max_consumers": 5, "retention": "interest", "num_replicas": 5,
+            "duplicate_window": minute, "allow_atomic": True, "consumer_limits": {"max_ack_pending": 1},
+            "republish": {"src": ">", "dest": "copy.>"}, "subject_transform": {"src": ">", "dest": "$KV.plain.old.>"},
+        }.items():
+            assert error_of(wire, "STREAM.CREATE.KV_plain", kv("plain", **{field: value})) == DIFFERS
+            until_logged(f"result=refused fields={field} ")
+        assert not any("result=ignored" in member.log_text() for member in cluster)
+        for field, value in {"description": "ours", "compression": "s2", "storage": "memory", "discard": "old",
+                             "placement": {"tags": ["ssd"]}, "metadata": {"team": "shop"}}.items():
+            assert ask(wire, "STREAM.CREATE.KV_plain", kv("plain", **{field: value}))["config"] == before
+            until_logged(f"result=ignored fields={field} ")
+
+        assert error_of(wire, "STREAM.CREATE.KV_marked", kv("marked", **{marker_ttl: 2 * minute})) == DIFFERS
+        with log_in(cluster["n1"], key(cluster["n1"], "create shop --kv marked:rw")) as shop:
+            for verb in "CREATE", "UPDATE":
+                for asked in kv("marked"), kv("marked", **{marker_ttl: minute}):
+                    assert ask(shop, f"STREAM.{verb}.KV_marked", asked)["config"][marker_ttl] == minute
+        assert ask(wire, "STREAM.UPDATE.KV_marked", kv("marked"))["config"][marker_ttl] == minute
+        ask(wire, "STREAM.UPDATE.KV_marked", config_of(wire, "KV_marked") | {marker_ttl: 0})
+        until(lambda: "it has no marker_ttl" in str(cluster["n1"].health()), cluster["n1"].health)
+
+
+@test(only_ours=True)
+def kept_edits_outlast_the_requests_of_an_application(context):
+    def edit(*words):
+        subprocess.run([NATS, "--no-context", "-s", server.url, "stream", "edit", "S", "--force", *words], check=True, capture_output=True, timeout=HANG_S)
+
+    with SuperCluster(context, {"east": 1, "west": 2}, jetstream=True) as regions, regions["west"][0].wire() as wire:
+        server = regions["west"][0]
+        asked = {"name": "S", "max_bytes": 1000, "placement": {"cluster": "east"}, "metadata": {"team": "shop"}}
+        ask(wire, "STREAM.CREATE.S", asked)
+        set_bucket(server, "S --keep-edits on")
+        for words in ("--cluster", "west"), ("--replicas", "2"), ("--max-bytes", "5000"):
+            edit(*words)
+            edited = config_of(wire, "S")
+            for request in asked, {"name": "S", "metadata": {"team": "shop"}}:
+                assert [ask(wire, f"STREAM.{verb}.S", request)["config"] for verb in ("CREATE", "UPDATE")] == [edited, edited]
+            ask(wire, "STREAM.INFO.S", wanted=lambda info: info.get("cluster", {}).get("name") == "west" and "desired" not in info["cluster"])
+        assert (edited["placement"]["cluster"], edited["num_replicas"], edited["max_bytes"]) == ("west", 2, 5000)
+        assert ask(wire, "STREAM.UPDATE.S", asked | {"max_msgs": 7})["config"] == edited | {"max_msgs": 7}
+        assert error_of(wire, "STREAM.UPDATE.S", asked | {"metadata": {"holdwater.keep_edits": "on"}}) == 10052
+
+        set_bucket(server, "S --keep-edits off")
+        assert error_of(wire, "STREAM.CREATE.S", asked | {"max_msgs": 7}) == DIFFERS
+        assert ask(wire, "STREAM.UPDATE.S", {"name": "S", "num_replicas": 2})["config"]["max_bytes"] == -1
 
 
 @test(only_ours=True)

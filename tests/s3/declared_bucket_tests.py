@@ -195,6 +195,8 @@ def a_wrong_declaration_is_refused(context):
             "kind: kv, public: true": "need kind: objects",
             "kind: kv, ttl: 30": "with a unit",
             "ttl: 36h": "whole days",
+            "marker_ttl: 1m": "needs kind: kv",
+            "kind: kv, marker_ttl: 30": '"marker_ttl" must be a time',
             'public: ""': "a prefix",
             'public: "a*"': "a prefix",
             "public: true": "public_account",

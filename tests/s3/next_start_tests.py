@@ -100,6 +100,11 @@ def applications_start_and_change_nothing_after_each_action_of_an_operator(conte
 
         as_operator(east, "replicate", "--replicas", "2")
         start_again()
+        set_on_all("--keep-edits", "on")
+        with east.wire() as wire:  # as nats stream edit does
+            for name in OWN:
+                ask(wire, f"STREAM.UPDATE.{name}", ask(wire, f"STREAM.INFO.{name}")["config"] | {"max_bytes": 1 << 20, "placement": {"cluster": "east"}})
+        start_again()
         for server in regions:
             server.reload(more=server.more.replace("jetstream: enabled", 'jetstream { read_replicas: "east,west" }'))
         start_again()

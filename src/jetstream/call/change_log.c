@@ -6,6 +6,7 @@
 #include "jetstream/config/s3_metadata.h"
 #include "jetstream/config/sequence_jump.h"
 #include "jetstream/config/settings.h"
+#include "proto/json_lookup.h"
 #include "proto/timefmt.h"
 
 enum { QUOTED_BYTES_MAX = 128 }; /* the rest of a client's text is left out */
@@ -100,16 +101,6 @@ static void add_name(Buf *names, Slice name) {
     buf_append(names, name);
 }
 
-/* Empty: the JSON object has no such member. */
-static Slice member_of(Slice object, Slice wanted) {
-    Slice name, value;
-
-    for (size_t at = 0; json_next_member(object, &at, &name, &value);)
-        if (slice_equal(name, wanted))
-            return value;
-    return (Slice){0};
-}
-
 static void add_changed_fields(Buf *names, StreamConfig old, StreamConfig config) {
     Buf before = {0}, after = {0};
     Slice name, value;
@@ -118,10 +109,10 @@ static void add_changed_fields(Buf *names, StreamConfig old, StreamConfig config
     stream_config_write(&before, &old, false);
     stream_config_write(&after, &config, false);
     for (size_t at = 0; json_next_member(buf_slice(&after), &at, &name, &value);)
-        if (!slice_equal(value, member_of(buf_slice(&before), name)))
+        if (!slice_equal(value, json_member(buf_slice(&before), name)))
             add_name(names, name);
     for (size_t at = 0; json_next_member(buf_slice(&before), &at, &name, &value);)
-        if (member_of(buf_slice(&after), name).len == 0)
+        if (json_member(buf_slice(&after), name).len == 0)
             add_name(names, name);
     buf_done(&before);
     buf_done(&after);
@@ -132,6 +123,7 @@ static void add_changed_metadata(Buf *names, const StreamConfig *old, const Stre
     static const Slice settings[] = {LIT(AUDIT_KEY),
                                      READ_REPLICAS_KEY,
                                      LIT(EVICT_KEY),
+                                     LIT(KEEP_EDITS_KEY),
                                      LIT(SEQUENCE_JUMP_KEY),
                                      S3_POLICY_KEY,
                                      S3_LIFECYCLE_KEY,

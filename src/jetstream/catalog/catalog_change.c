@@ -19,7 +19,6 @@
 #include "jetstream/catalog/route/local_answer.h"
 #include "jetstream/catalog/tiers.h"
 #include "jetstream/catalog/tombstones.h"
-#include "jetstream/config/declared_config.h"
 #include "jetstream/config/s3_metadata.h"
 #include "jetstream/config/settings.h"
 #include "jetstream/config/versioning.h"
@@ -260,11 +259,6 @@ static bool has_separator(Slice name) {
     return slice_find(name, '/') < name.len || slice_find(name, '\\') < name.len;
 }
 
-static bool is_as_created(const Asset *existing, const StreamConfig *config) {
-    return stream_config_equal(existing->config, config) ||
-           declared_config_agrees(config, existing->config);
-}
-
 static ApiError check_create(ApiCall *call, StreamConfig *config, bool is_pedantic,
                              const Asset *existing) {
     ConfigLimits limits = limits_for(call, config);
@@ -283,7 +277,9 @@ static ApiError check_create(ApiCall *call, StreamConfig *config, bool is_pedant
     if (api_failed(error))
         return error;
     if (existing)
-        return is_as_created(existing, config) ? API_OK : api_error(JSStreamNameExistErr);
+        return kept_config_is_as_created(call, existing->config, config)
+                   ? API_OK
+                   : api_error(JSStreamNameExistErr);
     if (api_failed(error = read_request_check(call, NULL, config)) ||
         api_failed(error = bucket_settings_check(call, config, NULL)) ||
         api_failed(error = catalog_check_limits(call, config, NULL)) ||

@@ -1,6 +1,7 @@
 #include "jetstream/catalog/kept_config.h"
 
 #include "base/log.h"
+#include "base/slice_list.h"
 #include "jetstream/call/restriction.h"
 #include "jetstream/catalog/bucket_change.h"
 #include "jetstream/catalog/meta/min_replicas.h"
@@ -26,6 +27,20 @@ static void keep_replicas(const StreamConfig *old, StreamConfig *config) {
     if (s3_metadata_get(old, REPLICATED_KEY).len && !s3_metadata_get(config, REPLICATED_KEY).len &&
         config->num_replicas >= 0 && config->num_replicas < old->num_replicas)
         config->num_replicas = old->num_replicas;
+}
+
+/* As above, an update that has the key is such an edit. */
+static void keep_edits(const StreamConfig *old, StreamConfig *config, RequestKind kind) {
+    if (!slice_equal(s3_metadata_get(old, LIT(KEEP_EDITS_KEY)), LIT("true")) ||
+        (kind == REQUEST_UPDATE && s3_metadata_get(config, LIT(KEEP_EDITS_KEY)).len))
+        return;
+    config->max_bytes = old->max_bytes;
+    config->num_replicas = old->num_replicas;
+    config->has_placement = old->has_placement;
+    config->placement_cluster = arena_copy(config->arena, old->placement_cluster);
+    config->placement_tags =
+        slice_list_copy(config->arena, old->placement_tags, old->placement_tag_count);
+    config->placement_tag_count = old->placement_tag_count;
 }
 
 /* A failover has changed the cluster that the request names. If the request may change the stream,
@@ -54,6 +69,7 @@ void kept_config_complete(const ApiCall *call, const Asset *existing, StreamConf
             ignore_s3_values(call, old, config);
         declared_config_keep(config, old);
         keep_replicas(old, config);
+        keep_edits(old, config, kind);
         keep_failover(call, existing, config);
         read_request_keep_direct_gets(old, config, kind);
     }
@@ -81,4 +97,25 @@ void kept_config_complete_one(const ApiCall *call, const StreamConfig *old, Stre
     if (!s3_metadata_get(config, key).len)
         read_clusters_set(config, READ_REPLICAS_NONE);
     (void)read_request_add_defaults(call, config);
+}
+
+bool kept_config_is_as_created(const ApiCall *call, const StreamConfig *old,
+                               const StreamConfig *config) {
+    if (stream_config_equal(old, config))
+        return true;
+    if (!declared_config_is_marked(old))
+        return false;
+    DeclaredDifference difference = declared_config_compare(config, old);
+    const bool agrees = difference.refused.len == 0;
+
+    if (!agrees || difference.ignored.len)
+        LOG_WARNING("create asks for more than the declared bucket has",
+                    "account=%.*s stream=%.*s result=%s fields=%s next=\"set them with nats "
+                    "stream edit, or take them out of the application\"",
+                    SLICE_ARG(account_name(call->account)), SLICE_ARG(old->name),
+                    agrees ? "ignored" : "refused",
+                    buf_text(agrees ? &difference.ignored : &difference.refused));
+    buf_done(&difference.refused);
+    buf_done(&difference.ignored);
+    return agrees;
 }

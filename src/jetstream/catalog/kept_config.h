@@ -9,3 +9,7 @@
 void kept_config_complete(const ApiCall *call, const Asset *existing, StreamConfig *config);
 /* The same for a copy of old in which one setting was changed. */
 void kept_config_complete_one(const ApiCall *call, const StreamConfig *old, StreamConfig *config);
+/* Whether a completed and checked create asks for the existing stream. It logs what a declared
+ * bucket lacks of it. */
+bool kept_config_is_as_created(const ApiCall *call, const StreamConfig *old,
+                               const StreamConfig *config);

@@ -1,11 +1,15 @@
 #include "jetstream/config/declared_config.h"
 
 #include "base/slice_list.h"
+#include "io/clock.h"
 #include "jetstream/config/lifecycle_rules.h"
 #include "jetstream/config/s3_metadata.h"
 #include "jetstream/config/settings.h"
+#include "proto/json_lookup.h"
 
-static bool is_declared(const StreamConfig *config) {
+#define CLIENT_WINDOW_NS ((int64_t)120 * NS_PER_S)
+
+bool declared_config_is_marked(const StreamConfig *config) {
     return slice_equal(s3_metadata_get(config, DECLARED_KEY), LIT("true"));
 }
 
@@ -41,12 +45,18 @@ static void keep_order_of_subjects(StreamConfig *asked, const StreamConfig *old)
         asked->subjects = slice_list_copy(asked->arena, old->subjects, old->subject_count);
 }
 
+/* Clients leave it out, or send two minutes or the bucket's TTL. */
+static bool has_default_window(const StreamConfig *asked) {
+    return asked->duplicate_window_ns == 0 || asked->duplicate_window_ns == CLIENT_WINDOW_NS ||
+           asked->duplicate_window_ns == asked->max_age_ns;
+}
+
 void declared_config_keep(StreamConfig *asked, const StreamConfig *old) {
-    if (!is_declared(old))
+    if (!declared_config_is_marked(old))
         return;
     asked->allow_msg_ttl |= old->allow_msg_ttl; /* it cannot be turned off */
     keep_order_of_subjects(asked, old);
-    if (is_declared(asked))
+    if (declared_config_is_marked(asked))
         return;
     asked->allow_direct |= old->allow_direct;
     if (asked->num_replicas >= 0 && asked->num_replicas < old->num_replicas)
@@ -55,28 +65,77 @@ void declared_config_keep(StreamConfig *asked, const StreamConfig *old) {
         asked->max_msgs_per_subject = old->max_msgs_per_subject;
     if (asked->max_bytes <= 0)
         asked->max_bytes = old->max_bytes;
+    if (asked->subject_delete_marker_ttl_ns == 0)
+        asked->subject_delete_marker_ttl_ns = old->subject_delete_marker_ttl_ns;
     if (asked->max_age_ns == 0 || asked->max_age_ns == declared_config_ttl_ns(old)) {
+        if (has_default_window(asked))
+            asked->duplicate_window_ns = old->duplicate_window_ns;
         asked->max_age_ns = old->max_age_ns;
-        asked->duplicate_window_ns = old->duplicate_window_ns;
     }
 }
 
-/* A create that asks for authors, say, must not succeed without them. */
-static bool has_settings_of(const StreamConfig *old, const StreamConfig *asked) {
-    size_t asked_count = 0, old_count = 0;
+/* ---- what a create asks for beyond that ---- */
 
-    for (size_t i = 0; i < asked->metadata_count; i++)
-        asked_count += is_setting_key(asked->metadata[i].key);
-    for (size_t i = 0; i < old->metadata_count; i++)
-        old_count += is_setting_key(old->metadata[i].key);
-    return asked_count == old_count; /* asked has all of old's */
+static bool is_among(Slice word, const char *words) {
+    Slice each;
+
+    for (Slice rest = slice_of_text(words); slice_cut(&rest, ' ', &each);)
+        if (slice_equal(word, each))
+            return true;
+    return false;
 }
 
-bool declared_config_agrees(const StreamConfig *asked, const StreamConfig *old) {
-    return is_declared(old) && asked->max_msgs_per_subject == old->max_msgs_per_subject &&
-           asked->max_age_ns == old->max_age_ns && asked->max_bytes == old->max_bytes &&
-           slice_list_equal(asked->subjects, asked->subject_count, old->subjects,
-                            old->subject_count) &&
-           !asked->has_mirror && !asked->source_count && !asked->has_republish &&
-           has_settings_of(old, asked);
+/* Clients have different defaults for these, or a program works alike without them. */
+static bool may_ignore(Slice field) {
+    return is_among(field, "description compression storage placement discard allow_direct "
+                           "allow_msg_ttl deny_delete");
+}
+
+static bool is_default(Slice json) {
+    return is_among(json, "0 -1 false {} \"limits\" \"file\" \"none\"");
+}
+
+static void add_name(Buf *names, Slice name) {
+    buf_append(names, names->len ? LIT(",") : LIT(""));
+    buf_append(names, name);
+}
+
+static void compare_fields(StreamConfig asked, StreamConfig old, DeclaredDifference *difference) {
+    Buf wanted = {0}, present = {0};
+    Slice field, value;
+
+    asked.metadata_count = old.metadata_count = 0;
+    stream_config_write(&wanted, &asked, false);
+    stream_config_write(&present, &old, false);
+    for (size_t at = 0; json_next_member(buf_slice(&wanted), &at, &field, &value);)
+        if (!is_default(value) && !slice_equal(value, json_member(buf_slice(&present), field)))
+            add_name(may_ignore(field) ? &difference->ignored : &difference->refused, field);
+    buf_done(&wanted);
+    buf_done(&present);
+}
+
+/* A create that asks for authors, say, must not succeed without them. */
+static void compare_metadata(const StreamConfig *asked, const StreamConfig *old,
+                             DeclaredDifference *difference) {
+    bool has_other_setting = false, has_other_key = false;
+
+    for (const MetaPair *pair = asked->metadata; pair < asked->metadata + asked->metadata_count;
+         pair++) {
+        if (slice_starts_with(pair->key, LIT("_nats.")) ||
+            slice_equal(pair->value, s3_metadata_get(old, pair->key)))
+            continue;
+        *(is_setting_key(pair->key) ? &has_other_setting : &has_other_key) = true;
+    }
+    if (has_other_setting)
+        add_name(&difference->refused, LIT("metadata"));
+    if (has_other_key)
+        add_name(&difference->ignored, LIT("metadata"));
+}
+
+DeclaredDifference declared_config_compare(const StreamConfig *asked, const StreamConfig *old) {
+    DeclaredDifference difference = {0};
+
+    compare_fields(*asked, *old, &difference);
+    compare_metadata(asked, old, &difference);
+    return difference;
 }

@@ -10,6 +10,8 @@
 #define EVICT_KEY "holdwater.evict"
 /* "true": the system user has scaled the stream. A request without the key keeps its replicas. */
 #define REPLICATED_KEY LIT("holdwater.replicated")
+/* "true": a request without the key keeps the replicas, the placement and max_bytes. */
+#define KEEP_EDITS_KEY "holdwater.keep_edits"
 
 typedef enum RequestKind { REQUEST_CREATE, REQUEST_UPDATE } RequestKind;
 

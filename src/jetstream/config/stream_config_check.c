@@ -31,6 +31,7 @@ ApiError config_refuse(const Check *check, unsigned code, const char *format, ..
 }
 
 static ApiError check_names(Check *check) {
+    static const char *const flags[] = {EVICT_KEY, SEQUENCE_JUMP_KEY, KEEP_EDITS_KEY};
     const StreamConfig *config = check->config;
     size_t metadata_bytes = 0;
 
@@ -45,10 +46,9 @@ static ApiError check_names(Check *check) {
         metadata_bytes += config->metadata[i].key.len + config->metadata[i].value.len;
     if (metadata_bytes > LIMIT_METADATA_BYTES)
         return INVALID("stream metadata exceeds maximum size of %d bytes", LIMIT_METADATA_BYTES);
-    if (!setting_is_valid_flag(config, LIT(EVICT_KEY)))
-        return INVALID("stream metadata %s must be true or false", EVICT_KEY);
-    if (!setting_is_valid_flag(config, LIT(SEQUENCE_JUMP_KEY)))
-        return INVALID("stream metadata %s must be true or false", SEQUENCE_JUMP_KEY);
+    for (size_t i = 0; i < sizeof flags / sizeof flags[0]; i++)
+        if (!setting_is_valid_flag(config, slice_of_text(flags[i])))
+            return INVALID("stream metadata %s must be true or false", flags[i]);
     return API_OK;
 }
 

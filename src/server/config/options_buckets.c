@@ -17,7 +17,7 @@ enum { HISTORY_MAX = 64 /* of the clients */, PREFIX_BYTES_MAX = 1024, TTL_DAYS_
 #define READ(name, handler, member)                                                                \
     { name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(DeclaredBucket, member), 0, 0, handler }
 
-static DirectiveHandler read_name, read_kind, read_ttl, read_public;
+static DirectiveHandler read_name, read_kind, read_ttl, read_marker_ttl, read_public;
 
 static const Directive rows[] = {
     READ("name", read_name, name),
@@ -28,6 +28,7 @@ static const Directive rows[] = {
     {"max_bytes", DIRECTIVE_SIZE, offsetof(DeclaredBucket, max_bytes)},
     {"evict", DIRECTIVE_BOOL, offsetof(DeclaredBucket, evicts)},
     READ("ttl", read_ttl, ttl_ns),
+    READ("marker_ttl", read_marker_ttl, marker_ttl_ns),
     READ("public", read_public, public_keys),
 };
 
@@ -49,14 +50,22 @@ static void read_kind(OptionsReader *reader, const ConfValue *value, void *targe
         reader_fail(reader, value, "buckets: \"kind\" must be kv or objects");
 }
 
-static void read_ttl(OptionsReader *reader, const ConfValue *value, void *target) {
-    int64_t *ns = target;
-
+static void read_time(OptionsReader *reader, const ConfValue *value, const char *name,
+                      int64_t *ns) {
     if (period_parse(as_written(value), ns) != OK || *ns < NS_PER_S ||
         *ns / LIFECYCLE_DAY_NS > TTL_DAYS_MAX)
         reader_fail(reader, value,
-                    "buckets: \"ttl\" must be a time with a unit, from one second to 99 years, "
-                    "such as \"30m\" or \"14d\"");
+                    "buckets: \"%s\" must be a time with a unit, from one second to 99 years, "
+                    "such as \"30m\" or \"14d\"",
+                    name);
+}
+
+static void read_ttl(OptionsReader *reader, const ConfValue *value, void *target) {
+    read_time(reader, value, "ttl", target);
+}
+
+static void read_marker_ttl(OptionsReader *reader, const ConfValue *value, void *target) {
+    read_time(reader, value, "marker_ttl", target);
 }
 
 /* Templates write truth values in quotes, and a missing value in the words of their language. */
@@ -148,6 +157,8 @@ static const char *find_mistake(const Options *options, const DeclaredBucket *bu
         return "\"versions\" and \"public\" need kind: objects";
     if (!bucket->is_kv && bucket->history)
         return "\"history\" needs kind: kv";
+    if (!bucket->is_kv && bucket->marker_ttl_ns)
+        return "\"marker_ttl\" needs kind: kv";
     if (bucket->max_bytes < 0)
         return "\"max_bytes\" must be a size, such as 512MB";
     if (bucket->evicts && !bucket->max_bytes)

@@ -89,6 +89,7 @@ void declared_bucket_write_config(Buf *out, const DeclaredBucket *bucket, int64_
     const Status status = stream_config_parse_stored(buf_slice(&usual), &config);
     ASSERT(status == OK);
     config->max_bytes = bucket->max_bytes;
+    config->subject_delete_marker_ttl_ns = bucket->marker_ttl_ns;
     s3_metadata_set(config, DECLARED_KEY, LIT("true"));
     s3_metadata_set(config, LIT(EVICT_KEY), bucket->evicts ? LIT("true") : LIT(""));
     settings_apply_eviction(config);
@@ -112,21 +113,27 @@ static void write_object_differences(Buf *out, const DeclaredBucket *bucket,
         buf_append_lit(out, ", its policy gives other public access");
 }
 
+static void write_other_time(Buf *out, const char *option, int64_t declared_ns, int64_t has_ns) {
+    if (has_ns == declared_ns)
+        return;
+    buf_printf(out, has_ns ? ", its %s is " : ", it has no %s", option);
+    if (has_ns)
+        duration_write(out, has_ns);
+}
+
 void declared_bucket_write_differences(Buf *out, const DeclaredBucket *bucket,
                                        const StreamConfig *config) {
     Arena *arena = arena_new_small();
-    const int64_t ttl_ns = declared_config_ttl_ns(config);
     Buf list = {0};
 
     if (!bucket->is_kv)
         write_object_differences(&list, bucket, config, arena);
     else if (config->max_msgs_per_subject != bucket->history)
         buf_printf(&list, ", its history is %lld", (long long)config->max_msgs_per_subject);
-    if (ttl_ns != bucket->ttl_ns) {
-        buf_append(&list, ttl_ns ? LIT(", its ttl is ") : LIT(", it has no ttl"));
-        if (ttl_ns)
-            duration_write(&list, ttl_ns);
-    }
+    write_other_time(&list, "ttl", bucket->ttl_ns, declared_config_ttl_ns(config));
+    if (bucket->marker_ttl_ns)
+        write_other_time(&list, "marker_ttl", bucket->marker_ttl_ns,
+                         config->subject_delete_marker_ttl_ns);
     if (bucket->max_bytes && config->max_bytes <= 0)
         buf_append_lit(&list, ", it has no max_bytes");
     else if (bucket->max_bytes && config->max_bytes != bucket->max_bytes)

@@ -10,9 +10,10 @@ typedef struct StreamConfig StreamConfig;
 
 typedef struct DeclaredBucket {
     Slice account;
-    Slice name;     /* as NATS spells it */
-    bool is_kv;     /* else it holds objects */
-    int64_t ttl_ns; /* 0: none. Whole days for objects */
+    Slice name;            /* as NATS spells it */
+    bool is_kv;            /* else it holds objects */
+    int64_t ttl_ns;        /* 0: none. Whole days for objects */
+    int64_t marker_ttl_ns; /* 0: expired keys leave no markers */
     int64_t history;
     int64_t max_bytes; /* 0: no limit */
     bool evicts;
