@@ -19,7 +19,7 @@ class Wire:
 
     def __init__(self, port, connect={}, host="127.0.0.1", timeout=None, tls=None, tls_first=False, ahead=b""):
         """tls: an ssl.SSLContext; the handshake follows INFO unless tls_first. ahead: sent before all else."""
-        self.timeout, self.buffer, self.sids = timeout or self.take_s, b"", 0
+        self.timeout, self.buffer, self.sids = timeout or self.take_s, bytearray(), 0
         self.socket = socket.create_connection((host, port), HANG_S)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if ahead:
@@ -56,17 +56,22 @@ class Wire:
 
     def line(self, timeout=None):
         end = time.monotonic() + (timeout or HANG_S)
-        while b"\r\n" not in self.buffer:
+        while (length := self.buffer.find(b"\r\n")) < 0:
             self._fill(end)
-        line, self.buffer = self.buffer.split(b"\r\n", 1)
-        return line.decode("utf-8", "replace")
+        return self._cut(length).decode("utf-8", "replace")
+
+    def _cut(self, length):
+        """So many bytes, and the line end after them. The rest is not copied."""
+        data = bytes(self.buffer[:length])
+        del self.buffer[:length + 2]
+        return data
 
     def lines(self):
         """All that have come, as bytes, and one at least. Server PINGs are answered."""
         end = time.monotonic() + HANG_S
         while b"\r\n" not in self.buffer:
             self._fill(end)
-        *lines, self.buffer = self.buffer.split(b"\r\n")
+        lines = self._cut(self.buffer.rfind(b"\r\n")).split(b"\r\n")
         if b"PING" in lines:
             self.send(b"PONG\r\n")
         return lines
@@ -76,8 +81,7 @@ class Wire:
         end = time.monotonic() + HANG_S
         while len(self.buffer) < n + 2:
             self._fill(end)
-        data, self.buffer = self.buffer[:n], self.buffer[n + 2:]
-        return data
+        return self._cut(n)
 
     def next(self, timeout=None):
         """The next operation: Msg, or a line. Server PINGs are answered and skipped."""

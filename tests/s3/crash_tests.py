@@ -85,7 +85,7 @@ class Workloads:
             connection.request(method, target, body, self.servers.signed_headers(method, target, body, headers, at))
             answer = connection.getresponse()
             response = Response(answer.status, answer.headers, answer.read())
-            assert not re.search(b"corrupt|damaged|missing", response.body), (target, response)
+            assert not any(word in response.body for word in (b"corrupt", b"damaged", b"missing")), (target, response)
             return response
 
     def insist(self, rand, *request):

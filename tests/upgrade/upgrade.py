@@ -79,6 +79,7 @@ FIXTURES = os.path.join(HERE, "fixtures")
 S = 1_000_000_000
 YEARS = 20 * 365 * 24 * 3600 * S
 LINES = " segment_bytes: 1M\n checkpoint_bytes: 1000000\n"
+GETS_AT_A_TIME = 64
 SECRET = b"a message that is to be erased"
 
 
@@ -115,15 +116,24 @@ def sequences_of(info):
     return itertools.chain(range(first, jump["last_seq"] + 1), range(jump["next_seq"], last + 1))
 
 
+def messages_of(wire, name, sequences):
+    """Yields each sequence with its message or its error. A round trip for each would take most of the test's time."""
+    sequences = iter(sequences)
+    while inboxes := {wire.new_inbox(): seq for seq in itertools.islice(sequences, GETS_AT_A_TIME)}:
+        bodies = ((inbox, f'{{"seq":{seq}}}') for inbox, seq in inboxes.items())
+        wire.send("".join(f"PUB $JS.API.STREAM.MSG.GET.{name} {inbox} {len(body)}\r\n{body}\r\n" for inbox, body in bodies))
+        while inboxes:
+            answer = wire.take(lambda op: isinstance(op, Msg) and op.subject in inboxes)
+            reply = json.loads(answer.data)
+            yield str(inboxes.pop(answer.subject)), reply.get("message") or reply["error"]["err_code"]
+
+
 def look(wire):
     """Everything that can be asked of every stream, its messages and its consumers."""
     found = {}
     for name in sorted(wire.api("STREAM.NAMES")["streams"]):
         info = wire.api(f"STREAM.INFO.{name}", {"subjects_filter": ">", "deleted_details": True})
-        state, messages, consumers = info["state"], {}, {}
-        for seq in sequences_of(info):
-            reply = wire.api(f"STREAM.MSG.GET.{name}", {"seq": seq})
-            messages[str(seq)] = reply.get("message") or reply["error"]["err_code"]
+        state, messages, consumers = info["state"], dict(messages_of(wire, name, sequences_of(info))), {}
         for consumer in wire.api(f"CONSUMER.NAMES.{name}").get("consumers") or []:
             consumers[consumer] = consumer_of(wire.api(f"CONSUMER.INFO.{name}.{consumer}"))
         found[name] = {"created": info["created"], "config": config_of(info["config"]), "state": state, "messages": messages, "consumers": consumers}

@@ -25,7 +25,7 @@ class Pipeline(Wire):
         return messages
 
     def _parse(self):
-        messages, data, at = [], self.buffer, 0
+        messages, data, at = [], bytes(self.buffer), 0
         while (end := data.find(b"\r\n", at)) >= 0:
             verb, *words = data[at:end].split()
             if verb in (b"MSG", b"HMSG"):
@@ -38,7 +38,7 @@ class Pipeline(Wire):
             elif verb == b"PING":
                 self.send("PONG\r\n")
             at = end + 2
-        self.buffer = data[at:]
+        del self.buffer[:at]
         return messages
 
     def requests(self, requests, silence_s=SILENCE_S):
