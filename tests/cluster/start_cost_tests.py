@@ -121,6 +121,17 @@ def grow(server, size, burst=500, data="x"):
     return stored
 
 
+def restarts_with_checkpoint(server):
+    """On a busy machine a stop may have no time for it. The start then reads the log into memory."""
+    logged = len(server.log_text())
+    server.stop()
+    has_checkpoint = "No time for a last checkpoint" not in server.log_text()[logged:]
+    server.start()
+    if not has_checkpoint:
+        server.until_at_rest()
+    return has_checkpoint
+
+
 def memory_kib(server, name):
     return int(re.search(rf"{name}:\s+(\d+)", Path(f"/proc/{server.process.pid}/status").read_text())[1])
 
@@ -169,8 +180,7 @@ def an_encrypted_index_is_not_kept_in_memory(context):
             call(wire, "STREAM.CREATE.S", {"name": "S", "subjects": ["S.>"]})
         for size in 50_000, 400_000:
             grow(server, size, 5000)
-            server.stop()
-            server.start()
+            until(lambda: restarts_with_checkpoint(server), server.log_text)
             with Wire(server.port) as wire:
                 for n in range(0, size, size // 100):
                     assert call(wire, "STREAM.MSG.GET.S", {"last_by_subj": f"S.{n:08}"})["message"]["seq"] == n + 1

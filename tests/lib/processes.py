@@ -13,7 +13,7 @@ CODE_AFTER = {signal.SIGKILL: -signal.SIGKILL, signal.SIGTERM: 0, signal.SIGINT:
 SHOWN_CHARS = 6000
 LOGS_MAX, LOG_CHARS_MAX = 30, 100_000
 
-_running, _faulty = [], []
+_running, _faulty, _displaced = [], [], []
 _logs = collections.deque(maxlen=LOGS_MAX)
 _lock = threading.RLock()
 
@@ -24,10 +24,10 @@ class ProcessFault(Exception):
 
 class Process(subprocess.Popen):
     """Its output is appended to the file `log`. `expected` are the exit codes that are no fault; a signal
-    that asks it to end adds one."""
+    that asks it to end adds one. is_first_start: of a server, whose ports another program may have taken."""
 
-    def __init__(self, words, log, expected=(), **options):
-        self.expected, self.fault = set(expected), None
+    def __init__(self, words, log, expected=(), is_first_start=False, **options):
+        self.expected, self.fault, self.is_first_start = set(expected), None, is_first_start
         with open(log, "ab") as output:
             self.output = open(log, "rb")  # stays readable when the test removes the folder
             self.output.seek(0, os.SEEK_END)
@@ -45,6 +45,8 @@ class Process(subprocess.Popen):
             text = self.output.read().decode(errors="replace")
         command = " ".join(map(str, self.args))
         _logs.append(f"---- {command} (pid {self.pid}, exit code {self.returncode})\n{text[-LOG_CHARS_MAX:]}\n")
+        if self.is_first_start and re.search(r"\[FTL\].*address already in use", text):
+            _displaced.append(self)
         if report := SANITIZER_REPORT.search(text):
             self.fault = f"{command} has a sanitizer report:\n{text[max(0, report.start() - 200):][:SHOWN_CHARS]}"
         elif self.returncode not in self.expected:
@@ -66,6 +68,12 @@ def logs():
     with _lock:
         faulty()
         return "".join(_logs)
+
+
+def was_port_taken():
+    """A server has found a port in use at its first start, and nothing else has ended unasked."""
+    with _lock:
+        return all(process in _displaced for process in faulty()) and bool(_displaced)
 
 
 def take_faulty():
@@ -93,6 +101,7 @@ def _forget():
     global _running, _faulty, _lock
     _running, _faulty, _lock = [], [], threading.RLock()
     _logs.clear()
+    _displaced.clear()
 
 
 os.register_at_fork(after_in_child=_forget)

@@ -1,6 +1,7 @@
 """Runs tests side by side, each in a process of its own, and judges how they ended."""
 
 import asyncio
+import gc
 import importlib
 import multiprocessing
 import multiprocessing.connection
@@ -80,7 +81,8 @@ def run(options, wanted=lambda test: True):
     first = set(os.environ.get("FIRST_WORDS", "").split())
     waiting.sort(key=lambda test: (-sum(word in first for word in test.words()), not test.traits.get("heavy")))
     asserts.show_values()
-    told, running, times = results.Results(options.results), {}, []
+    gc.freeze()  # or each test's process copies the pages of all that is imported
+    told, running, times, displaced = results.Results(options.results), {}, [], set()
     for name in set(options.only) - {test.name for test in waiting}:
         told.failed(name, "there is no such test")
     while waiting or running:
@@ -90,7 +92,11 @@ def run(options, wanted=lambda test: True):
         for pipe in multiprocessing.connection.wait(running):
             attempt = running.pop(pipe)
             outcome, why, logs, cpu_s = attempt.finish()
-            told.add(attempt.test.name, outcome, why, logs)
+            if attempt.was_port_taken and outcome in ("failed", "timeout") and attempt.test.name not in displaced:
+                displaced.add(attempt.test.name)
+                waiting.insert(0, attempt.test)  # it chooses other ports
+                continue
+            told.add(attempt.test.name, "repeated" if outcome == "passed" and attempt.test.name in displaced else outcome, why, logs)
             times.append((cpu_s, time.monotonic() - attempt.began, attempt.test.name))
     for cpu_s, seconds, name in sorted(times, key=lambda spent: -spent[0] - spent[1] / max(1, options.jobs))[:SLOWEST]:
         print(f"slowest: {seconds:.0f} s, {cpu_s:.0f} s of CPU, {name}")
@@ -101,7 +107,7 @@ class Attempt:
     """One test while it runs."""
 
     def __init__(self, test, options):
-        self.test, self.began = test, time.monotonic()
+        self.test, self.began, self.was_port_taken = test, time.monotonic(), False
         self.reports = Path(tempfile.mkdtemp(prefix="hw-reports-"))
         self.pipe, theirs = multiprocessing.Pipe(duplex=False)
         self.child = multiprocessing.get_context("fork").Process(target=self.in_child, args=(options, theirs))
@@ -112,14 +118,14 @@ class Attempt:
         """(outcome, why, the logs of its processes, seconds of CPU)"""
         with self.pipe:
             try:
-                outcome, why, logs, cpu_s = self.pipe.recv()
+                outcome, why, logs, cpu_s, self.was_port_taken = self.pipe.recv()
             except EOFError:
                 outcome, why, logs, cpu_s = "failed", "the test's own process ended without a result", "", 0
         self.child.join()
         reports = "".join(path.read_text(errors="replace") for path in self.reports.iterdir())
         shutil.rmtree(self.reports)
         if processes.SANITIZER_REPORT.search(reports):
-            outcome = "failed"
+            outcome, self.was_port_taken = "failed", False
         return outcome, why + (reports[: processes.SHOWN_CHARS] if outcome == "failed" else ""), logs, cpu_s
 
     def in_child(self, options, pipe):
@@ -134,7 +140,7 @@ class Attempt:
                 faults = [process.fault for process in processes.faulty()]
                 why += "".join(fault for fault in faults if fault not in why)
                 sys.stdout.flush()
-                pipe.send(("failed" if faults else outcome, why, processes.logs(), sum(os.times()[:4])))
+                pipe.send(("failed" if faults else outcome, why, processes.logs(), sum(os.times()[:4]), processes.was_port_taken()))
                 os._exit(0)  # without waiting for the test's threads
 
         def watch():

@@ -59,7 +59,7 @@ class Server:
     def launch(self, words, expected=(), env=None):
         if "FAULTS_CONTROL" in self.env:  # tests/faults/shim.c ends it at a power cut
             expected = (*expected, -signal.SIGKILL)
-        self.process = processes.Process(words, f"{self.dir}/log", expected, env=env or self.env)
+        self.process = processes.Process(words, f"{self.dir}/log", expected, is_first_start=not self.launched, env=env or self.env)
         self.launched.append(self.process)
 
     def expect_exit(self, code):
