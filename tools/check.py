@@ -6,12 +6,12 @@
   ./check STEP ...        only these; "asan" includes "asan-sim" and "asan-servers", and so on
   ./check --changed       what can have broken since the upstream branch, or else by the last commit
   ./check --suites        --all, with the client projects' whole suites instead of an eighth, all
-                          tests under ASan instead of a quarter, TSan, more seeds and lives, promise
+                          tests under ASan and TSan, more seeds, rounds and lives, and promise
   ./check promise         the black-box, cluster and S3 tests of the last release, or of PROMISE_OF,
                           on today's server. tests/upgrade/corrections.toml lists what may fail
   ./check genuine         the cluster tests on nats-server; --all and --changed run the changed ones
   ./check search          fresh seeds of the cluster simulation, on all cores, for SEARCH_SECONDS
-                          (600) or until SEARCH_SEEDS have run. --all has sim-search instead: 600
+                          (600) or until SEARCH_SEEDS have run. --all has sim-search instead: 300
                           seeds that change with the C code
   ./check search-lives    LIVES (6) fresh lives of a cluster. ./check search runs them too
 
@@ -31,29 +31,44 @@ import time
 import traceback
 from collections.abc import Iterator
 
-from checking import changes, steps
+from checking import changes, progress, steps
 from checking.build import builds
 from checking.command import ROOT, end_all, say
 from checking.kinds import Context
 from checking.steps import BASIC, STEPS
 from checking.tally import KEPT, Tally
 
-# Each queue, and how many of its steps run at a time.
-QUEUES = ((steps.WITH_SERVERS, 2), (steps.TEST_PROGRAMS, 1), (steps.COMPUTING, 1))
 SEED_MAX = 1_000_000
+PROGRESS_S = 50  # a line each minute, also when the machine is busy
+PLAIN_PLAN = """\
+./check installs what is missing (system packages with apt, the tests' clients into .deps), builds
+the server and its tests in build-check, and runs these steps side by side:
+  {steps}
+The first run takes up to half an hour on two cores. A line each minute shows how far it has got.
+./check STEP runs one step, and ./check --help names the others."""
+
+
+def show_progress(tally: Tally, has_ended: threading.Event) -> None:
+    began = time.monotonic()
+    while not has_ended.wait(PROGRESS_S):
+        minutes, seconds = divmod(round(time.monotonic() - began), 60)
+        failed = f"; {len(tally.failures)} failed" if tally.failures else ""
+        say(f"[{minutes}:{seconds:02}] {progress.line() or 'waiting'}{failed}")
 
 
 def install(what: str) -> bool:
     began = time.monotonic()
-    code = subprocess.run([ROOT / "tools/install", what]).returncode
+    with progress.shown("installing tools"):
+        code = subprocess.run([ROOT / "tools/install", what]).returncode
     say(f"tools/install {what}: {time.monotonic() - began:.0f} s")
     return code == 0
 
 
 def run_step(context: Context, name: str) -> None:
-    began = time.monotonic()
+    began, passed = time.monotonic(), context.tally.passed
     try:
-        STEPS[name](context)
+        with progress.shown(name, lambda: f"{passed[name]} done"):
+            STEPS[name](context)
     except Exception:
         context.tally.fail(name, "the step itself", traceback.format_exc())
     spent = f"{time.monotonic() - began:.0f} s, {context.tally.cpu_s[name]:.0f} s of CPU"
@@ -73,10 +88,21 @@ def run_side_by_side(context: Context, names: list[str]) -> None:
             finally:
                 ended[name].set()
 
-    for members, width in QUEUES:
-        queue = iter([name for name in members if name in names])
-        for _ in range(width):
-            threading.Thread(target=work, args=(queue,), daemon=True).start()
+    servers, programs, computing = (
+        iter([name for name in queue if name in names])
+        for queue in (steps.WITH_SERVERS, steps.TEST_PROGRAMS, steps.COMPUTING)
+    )
+
+    def compute() -> None:
+        """Tests with servers often wait. When nothing else fills the cores, a third step does."""
+        work(computing)
+        for name in set(names) & set(steps.TEST_PROGRAMS):
+            ended[name].wait()
+        work(servers)
+
+    for queue in servers, servers, programs:
+        threading.Thread(target=work, args=(queue,), daemon=True).start()
+    threading.Thread(target=compute, daemon=True).start()
     for name in set(names) & set(BASIC):
         ended[name].wait()
     if waiting := [name for name in names if name not in steps.NEED_NO_MORE_TOOLS]:
@@ -104,6 +130,18 @@ def choose(context: Context, words: list[str]) -> list[str]:
     return names if words else list(BASIC)
 
 
+def run_steps(tally: Tally, words: list[str], began: float) -> None:
+    shutil.rmtree(KEPT, ignore_errors=True)
+    seed = int(os.environ.get("CHECK_SEED") or random.randrange(1, SEED_MAX))
+    context = Context(tally, builds(tally), seed, is_long="--suites" in words)
+    names = choose(context, words)
+    say(f"CHECK_SEED={seed}", *([f"steps: {' '.join(names)}"] if words else []))
+    run_side_by_side(context, names)
+    tally.repeat()
+    spent = ", ".join(f"{name} {cpu_s:.0f}" for name, cpu_s in tally.cpu_s.items())
+    say(f"{time.monotonic() - began:.0f} s in all, CHECK_SEED={seed}; seconds of CPU: {spent}")
+
+
 def main() -> int:
     words = sys.argv[1:]
     groups = {name.partition("-")[0] for name in STEPS}
@@ -114,21 +152,21 @@ def main() -> int:
             print(f"\nnot a step: {unknown[0]}", file=sys.stderr)
             return 2
         return 0
-    began = time.monotonic()
-    if not install("test"):
-        return 1
-    shutil.rmtree(KEPT, ignore_errors=True)
+    if not words:
+        say(PLAIN_PLAN.format(steps=" ".join(BASIC)))
     tally = Tally(allows_any_skip={"--all", "--suites"}.isdisjoint(words))
-    seed = int(os.environ.get("CHECK_SEED") or random.randrange(1, SEED_MAX))
-    context = Context(tally, builds(tally), seed, is_long="--suites" in words)
-    say(f"CHECK_SEED={seed}")
+    began, has_ended = time.monotonic(), threading.Event()
+    teller = threading.Thread(target=show_progress, args=(tally, has_ended))
+    teller.start()
     try:
-        run_side_by_side(context, choose(context, words))
-        spent = ", ".join(f"{name} {cpu_s:.0f}" for name, cpu_s in tally.cpu_s.items())
-        say(f"{time.monotonic() - began:.0f} s in all, CHECK_SEED={seed}; seconds of CPU: {spent}")
-        return tally.finish()
+        if not install("test"):
+            return 1
+        run_steps(tally, words, began)
     finally:
+        has_ended.set()
+        teller.join()  # nothing follows the summary
         end_all()
+    return tally.finish()
 
 
 if __name__ == "__main__":

@@ -13,14 +13,16 @@ import shlex
 import subprocess
 import sys
 import tempfile
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(ROOT / "tests/lib"), str(ROOT / "tools")]
 import runner
-from checking import changes, command, kinds, promise, steps
+from checking import changes, command, kinds, progress, promise, steps, unchanged
 from checking.build import EarlierBuild, Release, builds, llvm
 from checking.tally import Tally
+from server import until
 
 # Before its second start, a stream loses its acknowledged messages.
 FORGETFUL_SERVER = """#!/bin/sh
@@ -35,7 +37,7 @@ with Server(BINARY, directory=sys.argv[1]) as server, Wire(server.port) as wire:
     assert wire.api("STREAM.PURGE.P1")["purged"]
 """
 PRELUDE = """
-import os, signal, subprocess, sys, threading
+import os, signal, socket, subprocess, sys, threading
 sys.path.insert(0, {lib!r})
 from server import Server, until
 from wire import Wire
@@ -101,6 +103,7 @@ def verdict(folder, step):
     tally.count("other")
     with contextlib.redirect_stdout(io.StringIO()) as output:
         step(kinds.Context(tally, builds(tally), seed=1))
+        tally.repeat()
         return tally.finish(), output.getvalue()
 
 
@@ -226,6 +229,62 @@ def only_the_listed_failure_of_an_earlier_release_s_test_is_excused(options, fol
 def a_timeout_is_repeated_and_named(options, folder):
     code, output = verdict_of_test(options, folder, "raise TimeoutError")
     assert code == 0 and "Passed only when repeated:\n  step: planted\n" in output, output
+
+
+@test
+def a_first_start_whose_port_is_taken_gets_another_but_a_restart_does_not(options, folder):
+    taken = "other = socket.create_server(('127.0.0.1', 0)); args = ['-p', str(other.getsockname()[1])]"
+    server = f"server = Server(BINARY, directory={str(folder)!r})"
+    code, output = verdict_of_test(options, folder, f"{taken}; {server}; server.args = args; server.start()")
+    assert code == 0 and "Passed only when repeated:\n  step: planted\n" in output, output
+    (folder / "run.py.ran").unlink()
+    body = f"{taken}; {server}; server.start().stop(); server.args = args; server.start()"
+    assert_fails(verdict_of_test(options, folder, body), "address already in use")
+
+
+@test
+def the_last_lines_tell_of_each_failure(options, folder):
+    def step(context):
+        for number in range(4):
+            routine = "[INF] line {}\n".format
+            log = "".join([*map(routine, range(200)), f"[ERR] the error of server {number}\n", *map(routine, range(200, 400))])
+            said = repr("".join(map(routine, range(50))) + f"[FTL] the last words of command {number}\n")
+            frame = f'  File "tests/some_tests.py", line {number}, in a_test\n    assert done.returncode == 0, done\n'
+            context.tally.fail("step", f"test {number}", f"{log}Traceback (most recent call last):\n{frame}AssertionError: {said}\n")
+
+    code, output = verdict(folder, step)
+    last = "\n".join(output.splitlines()[-60:])
+    assert code == 1 and last.endswith("\n1 passed, 4 failed, 0 skipped"), last
+    for number in range(4):
+        for text in f"the error of server {number}", f"line {number}, in a_test: assert done.returncode":
+            assert text in last
+        assert f"the last words of command {number}" in last.partition("Failed:")[2]
+
+
+@test
+def progress_shows_how_far_a_build_has_got(options, folder):
+    words = ["sh", "-c", 'echo "[1/7] a"; echo "[2/7] b"; until [ -e "$0" ]; do sleep 0.1; done', str(folder / "seen")]
+    with ThreadPoolExecutor() as pool:
+        pool.submit(command.run, words, shown_as="compiling")
+        try:
+            until(lambda: progress.line() == "compiling 2 of 7", progress.line)
+        finally:
+            (folder / "seen").touch()
+    assert progress.line() == ""
+
+
+@test
+def a_file_is_analysed_again_when_a_header_of_its_header_changes(options, folder):
+    def digest(settings="flags"):
+        return unchanged.Sources(folder.iterdir()).digest(folder / "a.c", settings)
+
+    for name, text in {"a.c": '#include "some/b.h"', "b.h": '#include "c.h"', "c.h": '#include "b.h"', "d.h": ""}.items():
+        (folder / name).write_text(text)
+    before = digest()
+    (folder / "d.h").write_text("int d;")
+    assert digest() == before != digest("other flags")
+    (folder / "c.h").write_text('#include "b.h"\nint c;')
+    assert digest() != before
 
 
 def build_faulty_fuzzer(build, folder):

@@ -45,7 +45,7 @@ def run_script(context, programs, blocks, **env):
     return programs.run("bash", "-euo", "pipefail", "steps.sh", **env)
 
 
-@test()
+@test(brief=1)
 def the_S3_guide_runs_as_printed(context):
     text = (ROOT / "docs/guide/s3.md").read_text()
     with context.start(conf="") as servers, Programs(servers) as programs:

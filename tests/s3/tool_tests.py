@@ -45,7 +45,7 @@ def exchange_with_NATS(programs, bucket, prefix=""):
     programs.run("nats", "object", "put", bucket, "in/from-nats", "--name", prefix + "from-nats", "--no-progress")
 
 
-@test()
+@test(brief=3)
 def the_AWS_CLI_syncs_copies_presigns_and_removes(context):
     with context.start() as servers, Programs(servers) as programs:
         make_tree(programs.folder / "in")
@@ -65,7 +65,7 @@ def the_AWS_CLI_syncs_copies_presigns_and_removes(context):
         assert servers.client().list_buckets()["Buckets"] == []
 
 
-@test()
+@test(brief=3)
 def boto3_transfers_files_and_pages_through_listings(context):
     with context.start() as servers, Programs(servers) as programs:
         make_tree(programs.folder / "in")
@@ -85,13 +85,13 @@ def boto3_transfers_files_and_pages_through_listings(context):
         exchange_with_NATS(programs, "files")
 
 
-@test()
+@test(brief=3)
 def the_SDK_for_JavaScript_shares_a_bucket_with_nats_js(context):
     with context.start() as servers, Programs(servers) as programs:
         programs.run("node", JAVASCRIPT / "sdk.mjs")
 
 
-@test()
+@test(brief=3)
 def minio_py_puts_composes_tags_and_lists(context):
     from minio import Minio
     from minio.commonconfig import ComposeSource, Tags
@@ -118,7 +118,7 @@ def minio_py_puts_composes_tags_and_lists(context):
         client.remove_bucket("files")
 
 
-@test()
+@test(brief=3)
 def rclone_syncs_checks_and_moves(context):
     with context.start() as servers, Programs(servers) as programs:
         make_tree(programs.folder / "in")
@@ -142,7 +142,7 @@ def rclone_syncs_checks_and_moves(context):
         assert rclone("lsf hw:").split()[-1:] == ["files/"] and "other" not in rclone("lsf hw:")
 
 
-@test()
+@test(brief=3)
 def restic_backs_up_prunes_checks_and_restores(context):
     with context.start() as servers, Programs(servers) as programs:
         make_tree(programs.folder / "in", large_mib=9)
@@ -160,7 +160,7 @@ def restic_backs_up_prunes_checks_and_restores(context):
         assert tree_of(programs.folder / "out/in") == tree_of(programs.folder / "in")
 
 
-@test()
+@test(brief=3)
 def s3cmd_syncs_without_a_warning(context):
     with context.start() as servers, Programs(servers) as programs:
         make_tree(programs.folder / "in")
@@ -182,7 +182,7 @@ def s3cmd_syncs_without_a_warning(context):
         s3cmd("rb s3://files")
 
 
-@test()
+@test(brief=3)
 def pyarrow_writes_and_reads_parquet(context):
     with context.start() as servers, Programs(servers) as programs:
         script = """if True:
@@ -203,7 +203,7 @@ def pyarrow_writes_and_reads_parquet(context):
         assert (programs.folder / "moved.parquet").read_bytes().endswith(b"PAR1")
 
 
-@test()
+@test(brief=3)
 def django_storages_saves_opens_and_links(context):
     with context.start() as servers, Programs(servers) as programs:
         servers.client().create_bucket(Bucket="media")

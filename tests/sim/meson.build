@@ -123,7 +123,7 @@ if has_clusters
     c_args: slowdown,
     dependencies: [cluster_dep],
   )
-  test('cluster_sim_test scenarios', cluster_sim_test, args: ['scenarios', '2'], suite: 'sim')
+  test('cluster_sim_test scenarios', cluster_sim_test, args: ['scenarios', '1'], suite: 'sim')
   test('cluster_sim_test', cluster_sim_test, args: ['1', '100'], suite: 'sim')
 
   space_calls = ['thread_start', 'thread_join', 'mailbox_wait', 'space_budget', 'log_submit']

@@ -84,7 +84,7 @@ class Build:
         return self._done[targets]
 
     def _run(self, what: str, command: list[str], env: dict[str, str] | None = None) -> bool:
-        done = run(command, env, NICE_BUILD)
+        done = run(command, env, NICE_BUILD, shown_as=f"compiling in {self.name}")
         self.tally.spend(self.name, done.cpu_s)
         if done.code:
             lines = [line for line in done.output.splitlines() if not line.startswith("[")]

@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import re
 import shlex
 import signal
 import subprocess
@@ -11,6 +12,8 @@ import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+
+from checking import progress
 
 ROOT = Path(__file__).resolve().parents[2]
 DEPS = ROOT / ".deps"
@@ -25,9 +28,10 @@ ENV = {
 }
 # Ends what hangs. No slow machine reaches it.
 LIMIT_S = 3 * 3600
-# CI gives up before that limit, so a command that runs this long is named, with its last output.
+# CI gives up before that limit, so a command that runs this long is named.
 REPORT_AFTER_S = 25 * 60
-REPORT_BYTES = 2000
+COUNT = re.compile(rb"^\[? *(\d+)/(\d+)[] ]", re.M)  # as ninja and meson begin their lines
+COUNT_TAIL_BYTES = 4000
 # Nice values. Tests with real servers have time limits and come first, then the builds that they
 # wait for. What only computes fills the rest.
 NICE_BUILD, NICE_COMPUTE = 5, 15
@@ -61,10 +65,10 @@ def say(*lines: str) -> None:
     print("".join(f"{line}\n" for line in lines), end="", flush=True)
 
 
-def _report(command: Sequence[str], output: int) -> None:
-    last = os.pread(output, REPORT_BYTES, max(0, os.fstat(output).st_size - REPORT_BYTES))
-    lines = (f"   {line}" for line in last.decode(errors="replace").splitlines())
-    say(f"still running after {REPORT_AFTER_S} s: {shlex.join(command)}", *lines)
+def _count_in(output: int) -> str:
+    begin = max(0, os.fstat(output).st_size - COUNT_TAIL_BYTES)
+    counts = COUNT.findall(os.pread(output, COUNT_TAIL_BYTES, begin))
+    return b" of ".join(counts[-1]).decode() if counts else ""
 
 
 def _kill(group: int) -> None:
@@ -89,10 +93,14 @@ def run(
     env: Mapping[str, str] | None = None,
     nice: int = 0,
     budget: CpuBudget | None = None,
+    shown_as: str = "",
 ) -> Done:
-    """From the project's folder, in a process group of its own, of which nothing survives."""
+    """From the project's folder, in a process group of its own, of which nothing survives.
+    shown_as: the name under which the lines of progress show how far ninja or meson has got."""
     began = time.monotonic()
-    with tempfile.TemporaryFile() as output:
+    with tempfile.TemporaryFile() as output, contextlib.ExitStack() as stack:
+        if shown_as:
+            stack.enter_context(progress.shown(shown_as, lambda: _count_in(output.fileno())))
         child = subprocess.Popen(
             ["nice", f"-n{nice}", *command],
             cwd=ROOT,
@@ -107,8 +115,9 @@ def run(
                 Path(f"/proc/{child.pid}/autogroup").write_text(str(nice))
         with _lock:
             _running.add(child.pid)
+        report = f"still running after {REPORT_AFTER_S} s: {shlex.join(command)}"
         timers = (
-            threading.Timer(REPORT_AFTER_S, _report, [command, output.fileno()]),
+            threading.Timer(REPORT_AFTER_S, say, [report]),
             threading.Timer(LIMIT_S, _kill, [child.pid]),
         )
         for timer in timers:

@@ -9,7 +9,9 @@ from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from functools import partial
+from pathlib import Path
 
+from checking import progress
 from checking.build import Build, Builds
 from checking.command import NICE_COMPUTE, CpuBudget, Done, run, say
 from checking.tally import Tally
@@ -76,8 +78,14 @@ def rounds(context: Context, step: str, name: str, words: Sequence[str]) -> None
         context.tally.count(step, int(totals[-1][0]))
 
 
-def _results(words: Sequence[str], env: Mapping[str, str]) -> tuple[Done, list[dict[str, str]]]:
-    with tempfile.NamedTemporaryFile("r", suffix=".jsonl") as file:
+def _results(
+    step: str, words: Sequence[str], env: Mapping[str, str]
+) -> tuple[Done, list[dict[str, str]]]:
+    def state() -> str:
+        ended = Path(file.name).read_bytes().count(b"\n")
+        return f"{ended} done"
+
+    with tempfile.NamedTemporaryFile("r", suffix=".jsonl") as file, progress.shown(step, state):
         done = run([*words, "--results", file.name], env)
         return done, [json.loads(line) for line in file]
 
@@ -100,7 +108,7 @@ def runner(
 
     def repeat(name: str) -> bool:
         same = [word for word in words if not word.startswith("--only=")]
-        again, results = _results([*same, "--only", name], env)
+        again, results = _results(step, [*same, "--only", name], env)
         has_passed = again.code == 0 and {result["outcome"] for result in results} == {"passed"}
         if len(results) == 1 and reason_for(results[0]):
             return True
@@ -108,7 +116,7 @@ def runner(
             tally.show(f"{step}: {name}", "".join(one["text"] for one in results) or again.output)
         return has_passed
 
-    done, results = _results(words, env)
+    done, results = _results(step, words, env)
     tally.spend(step, done.cpu_s)
     has_failure = False
     for result in results:
@@ -141,7 +149,7 @@ def meson(
     words = ["meson", "test", "-C", build.name, "--no-rebuild", "--logbase", f"{step}-log"]
     log = build.folder / "meson-logs" / f"{step}-log.json"
     log.unlink(missing_ok=True)
-    done = run([*words, *options], env)
+    done = run([*words, *options], env, shown_as=step)
     context.tally.spend(step, done.cpu_s)
     tests = [json.loads(line) for line in log.read_text().splitlines()] if log.exists() else []
     for test in tests:

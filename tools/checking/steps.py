@@ -14,17 +14,17 @@ from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from checking import promise
-from checking.build import LAYER, RELEASES, SANITIZE, Build, Release, is_in_history, llvm
-from checking.command import DEPS, PYTHON, ROOT, CpuBudget, say
+from checking import promise, unchanged
+from checking.build import CACHE, LAYER, RELEASES, SANITIZE, Build, Release, is_in_history, llvm
+from checking.command import DEPS, PYTHON, ROOT, CpuBudget, run, say
 from checking.kinds import JOBS, Context, command, commands, meson, rounds, runner
 
 GENUINE = str(Path(PYTHON).with_name("nats-server"))
 SHARED = Path(os.environ.get("HOLDWATER_SHARED", ROOT.parent / "shared"))
-ASAN_PARTS_OF_ALL = 4
+ASAN_PARTS_OF_ALL = 8
 SEARCH_BATCH = 20
-# Each seed is a new process. Huge pages and larger malloc caches save a quarter of its CPU.
-SEARCH_ENV = {"GLIBC_TUNABLES": "glibc.malloc.tcache_count=500:glibc.malloc.hugetlb=1"}
+# Each seed of a cluster is a new process. Huge pages and larger malloc caches save a quarter of it.
+SIM_ENV = {"GLIBC_TUNABLES": "glibc.malloc.tcache_count=500:glibc.malloc.hugetlb=1"}
 LIFE_SEEDS = (59, 98, 37, 86, 159)  # together they have each event, and one, three and five servers
 ROLLING_FROM = RELEASES[-2:]
 ROUNDS_OF_A_CHANGE = 4  # of kills and flipped bits
@@ -34,7 +34,7 @@ ASAN_S3_FILES = "api auth bucket http listing multipart read write"
 NOT_ANALYSED = """base/assert.h base/list.h call/api_error.h config/consumer_config.h
     config/stream_config.h sim/replica_sim_test.c sim/whole_look.c"""
 ANALYSE_BATCH = 100
-FUZZ_SECONDS = float(os.environ.get("FUZZ_SECONDS", "2"))  # of CPU, for each target
+SLOW_UNDER_TSAN = ("checkpointer_test", "scrubber_test")  # only in --suites
 
 
 def tidy(context: Context) -> None:
@@ -112,6 +112,33 @@ def _with_includers(changed: list[str]) -> list[str]:
     return [file for file in texts if file in changed or any(name in texts[file] for name in names)]
 
 
+def _analyse_files(context: Context, step: str, words: list[str], flags: Mapping[str, str]) -> None:
+    """Runs words on batches of files. flags has each file with its compiler's command. A file that
+    has passed with the same tool, flags and headers is left out, unless the run is long."""
+    sources = unchanged.Sources(ROOT / file for file in c_files(".c", ".h", ".def"))
+    version = run([words[0], "--version"]).output
+    tool = f"{words} {version} {(ROOT / '.clang-tidy').read_text()}"
+    record, files = CACHE / "analysed", list(flags)
+    digests = {file: sources.digest(ROOT / file, tool + flags[file]) for file in files}
+    passed = set() if context.is_long else unchanged.passed_before(record)
+
+    def run_batch(at: int) -> None:
+        batch = [file for file in files[at : at + ANALYSE_BATCH] if digests[file] not in passed]
+        if not batch:
+            context.tally.count(step)
+        elif command(context, step, f"{words[0]} from {batch[0]}", [*words, *batch]):
+            unchanged.note_passed(record, (digests[file] for file in batch))
+
+    with ThreadPoolExecutor(JOBS) as pool:
+        list(pool.map(run_batch, range(0, len(files), ANALYSE_BATCH)))
+
+
+def _compile_commands(build: Build) -> dict[str, str]:
+    """By file; the first, if it is compiled several times."""
+    entries = json.loads((build.folder / "compile_commands.json").read_text())
+    return {entry["file"].removeprefix("../"): entry["command"] for entry in reversed(entries)}
+
+
 def analyse(context: Context) -> None:
     """clang-tidy on the product, the tests and their headers."""
     files = _with_includers(context.changed) if context.changed else c_files(".c")
@@ -126,9 +153,8 @@ def analyse(context: Context) -> None:
     ):
         if kind and build.set_up():
             words = [*clang_tidy(), "-p", build.name, *options]
-            batches = [kind[at : at + ANALYSE_BATCH] for at in range(0, len(kind), ANALYSE_BATCH)]
-            named = {f"clang-tidy from {batch[0]}": [*words, *batch] for batch in batches}
-            commands(context, "analyse", named)
+            known = _compile_commands(build)
+            _analyse_files(context, "analyse", words, {file: known.get(file, "") for file in kind})
 
 
 def arm64(context: Context) -> None:
@@ -138,18 +164,16 @@ def arm64(context: Context) -> None:
         return
     wanted = set(_only_changed(context, c_files(".c")))
     by_flags: dict[tuple[str, ...], list[str]] = {}
-    for entry in json.loads((build.folder / "compile_commands.json").read_text()):
-        file = entry["file"].removeprefix("../")
+    for file, compiler in sorted(_compile_commands(build).items()):
         if file in wanted and file.startswith("src/") and not file.endswith("_test.c"):
-            wanted.remove(file)
             kept = ("-D", "-W", "-std", "-isystem")
-            flags = tuple(word for word in shlex.split(entry["command"]) if word.startswith(kept))
+            flags = tuple(word for word in shlex.split(compiler) if word.startswith(kept))
             by_flags.setdefault(flags, []).append(file)
     words = ["aarch64-linux-gnu-gcc", "-fsyntax-only", "-fsigned-char", "-O1", "-Isrc"]
     for folder in ("", sysconfig.get_config_var("MULTIARCH")):
         words.append(f"-idirafter/usr/include/{folder}")
-    named = {f"from {files[0]}": [*words, *flags, *files] for flags, files in by_flags.items()}
-    commands(context, "arm64", named)
+    for flags, files in by_flags.items():
+        _analyse_files(context, "arm64", [*words, *flags], dict.fromkeys(files, ""))
 
 
 def _make_tests(context: Context) -> bool:
@@ -179,7 +203,7 @@ def _seeds(build: Build, sims: Mapping[str, Sequence[tuple[int, int]]]) -> dict[
 
 def sim(context: Context) -> None:
     if _make_tests(context):
-        meson(context, "sim", context.builds.plain, ["--suite", "sim"])
+        meson(context, "sim", context.builds.plain, ["--suite", "sim"], SIM_ENV)
 
 
 def _count(context: Context, usual: int, long: int) -> int:
@@ -193,23 +217,21 @@ def _code_checksum() -> int:
 
 
 def sim_seeds(context: Context) -> None:
-    """More seeds than each program runs by itself, and the mutations."""
+    """The mutations, and in a long run more seeds than each program runs by itself."""
     build = context.builds.plain
     if not (_make_tests(context) and build.make()):
         return
-    half = int(os.environ.get("SIM_SEEDS", _count(context, 1000, 20_000))) // 2
-    seeds = _seeds(
-        build,
-        {
+    sims = {"space": [(101, 100)]}  # later ones have known failures: tests/sim/README.md
+    if half := int(os.environ.get("SIM_SEEDS", _count(context, 0, 20_000))) // 2:
+        sims |= {
             "whole": [(1001, half), (1001 + half, half)],
             "jetstream": [(1001, half // 2)],
             "delivery": [(1001, half // 3)],
             "timed": [(1001, half // 3)],
             "consensus": [(1001, half // 2)],
-            "space": [(101, 100)],  # later ones have known failures: tests/sim/README.md
             "cluster": [(101, half // 20), (101 + half, half // 20)],
-        },
-    )
+        }
+    seeds = _seeds(build, sims)
     if context.is_long:
         seeds["cluster scenarios"] = [str(build.folder / "tests/sim/cluster_sim_test"), "scenarios"]
     mutations = {
@@ -217,18 +239,18 @@ def sim_seeds(context: Context) -> None:
         "mutations of clusters": [str(build.folder / "tests/sim/cluster_sim_test"), "mutations"],
         "mutations of space": [str(build.folder / "tests/sim/space_sim_test"), "mutations"],
     }
-    commands(context, "sim-seeds", {**mutations, **seeds})
+    commands(context, "sim-seeds", {**mutations, **seeds}, SIM_ENV)
 
 
 def sim_search(context: Context) -> None:
-    """Seeds of the cluster simulation: up to three minutes of CPU, unless the run is long."""
+    """Seeds of the cluster simulation: up to two minutes of CPU, unless the run is long."""
     build = context.builds.plain
     if not build.make("tests/sim/cluster_sim_test"):
         return
     first = _code_checksum() * 1_000_000
-    starts = range(first, first + _count(context, 600, 10_000), SEARCH_BATCH)
+    starts = range(first, first + _count(context, 300, 10_000), SEARCH_BATCH)
     batches = [(start, SEARCH_BATCH) for start in starts]
-    commands(context, "sim-search", _seeds(build, {"cluster": batches}), SEARCH_ENV)
+    commands(context, "sim-search", _seeds(build, {"cluster": batches}), SIM_ENV)
 
 
 def search(context: Context) -> None:
@@ -244,7 +266,7 @@ def search(context: Context) -> None:
     def work(_: int) -> None:
         for seed in batches:
             words = [str(build.folder / program), str(seed), str(SEARCH_BATCH)]
-            command(context, "search", f"{SEARCH_BATCH} seeds from {seed}", words, SEARCH_ENV)
+            command(context, "search", f"{SEARCH_BATCH} seeds from {seed}", words, SIM_ENV)
             done.append(seed)
             if context.tally.failures or time.monotonic() > end:
                 return
@@ -320,7 +342,8 @@ def genuine(context: Context) -> None:
 
 def s3(context: Context) -> None:
     """The S3 port with real tools, and copy-redis."""
-    _server_step(context, "s3", "tests/s3/run.py", _layer(context), "--binary")
+    brief = [] if context.is_long else ["--brief"]
+    _server_step(context, "s3", "tests/s3/run.py", _layer(context), *brief, "--binary")
 
 
 def _released(context: Context, step: str, wanted: Sequence[Release]) -> dict[Release, str]:
@@ -380,7 +403,7 @@ def promise_s3(context: Context) -> None:
 
 
 def _rounds(context: Context, variable: str, most: int) -> str:
-    count = ROUNDS_OF_A_CHANGE if context.changed else most if context.is_long else most * 2 // 3
+    count = ROUNDS_OF_A_CHANGE if context.changed else most if context.is_long else most * 2 // 5
     return os.environ.get(variable, str(count))
 
 
@@ -434,7 +457,7 @@ def _lives(context: Context, step: str, *which: str) -> None:
 
 def lives(context: Context) -> None:
     """The fixed lives of a cluster, and a few seeds."""
-    seeds = () if context.changed else LIFE_SEEDS[: _count(context, 2, len(LIFE_SEEDS))]
+    seeds = () if context.changed else LIFE_SEEDS[: _count(context, 1, len(LIFE_SEEDS))]
     _lives(context, "lives", "--fixed", *(f"--seed={seed}" for seed in seeds))
 
 
@@ -504,9 +527,12 @@ def asan_sim(context: Context) -> None:
 
 
 def tsan(context: Context) -> None:
+    """The unit tests of what threads share. They need only the lower layers, and no server."""
     build = context.builds.tsan
-    if build.server() and build.make(*build.tests(lambda suites: "threads" in suites).values()):
-        meson(context, "tsan", build, ["--suite", "threads"], SANITIZE)
+    tests = build.tests(lambda suites: "threads" in suites)
+    names = [name for name in tests if context.is_long or name not in SLOW_UNDER_TSAN]
+    if names and build.make(*(tests[name] for name in names)):
+        meson(context, "tsan", build, names, SANITIZE)
 
 
 def _sanitized_servers(
@@ -561,7 +587,8 @@ def fuzz(context: Context) -> None:
     if build.make("fuzzers"):
         sources = sorted((ROOT / "fuzz").glob("*_fuzz.c"))
         programs = [build.folder / "fuzz" / source.stem for source in sources]
-        run_fuzzers(context, programs, FUZZ_SECONDS)
+        cpu_s = float(os.environ.get("FUZZ_SECONDS", _count(context, 1, 5)))  # for each
+        run_fuzzers(context, programs, cpu_s)
 
 
 def planted(context: Context) -> None:
@@ -584,7 +611,7 @@ def _by_name(*steps: Step) -> dict[str, Step]:
 WITH_SERVERS = _by_name(
     *(cluster, blackbox, upgrade, examples),
     *(genuine, oracle, crash, faults, interop, operations, rolling, chaos, lives, search_lives),
-    *(s3, quick, suites, asan_servers, outside, console, tsan_servers, logins, planted),
+    *(s3, asan_servers, console, quick, suites, outside, tsan_servers, logins, planted),
     *(promise_cluster, promise_blackbox, promise_s3),
 )
 TEST_PROGRAMS = _by_name(unit, sim, releases, asan, tsan, asan_sim)
@@ -602,6 +629,6 @@ NEED_NO_MORE_TOOLS = (
 )
 ON_REQUEST = ("genuine", "suites", "search", "search-lives")  # not part of --all
 ONLY_WHEN_LONG = (  # part of --suites
-    *("asan-sim", "tsan", "tsan-servers"),
+    *("asan-sim", "tsan-servers"),
     *("promise-cluster", "promise-blackbox", "promise-s3"),
 )

@@ -9,21 +9,13 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from checking.command import ROOT, say
+from checking.excerpt import cause_of, excerpt
 
 KEPT = ROOT / "build" / "failed"
 # So many timeouts are no matter of a busy machine: none is repeated.
 REPEATS_MAX = 20
 TAIL_LINES = 150
-CAUSE_CHARS = 300
-
-# The line that says why a test failed: the last match of the first pattern that has one. The logs
-# of servers follow an exception, so the last line of all is only the last resort.
-CAUSES = (
-    r"^(SUMMARY: \w+Sanitizer: .*)",
-    r"(ended with -?\d+, which the test did not ask for)",
-    r"^Traceback \(most recent call last\):\n(?: .*\n)+(\S.*)",
-    r"^ *(\S.*)",
-)
+SUMMARY_LINES = 58  # a log that is cut to its last 60 lines has the whole summary
 
 # The skips that --all accepts, as patterns of "step: test: reason".
 ALLOWED_SKIPS = (
@@ -48,7 +40,7 @@ ALLOWED_OUTSIDE_CI = (
 class Failure:
     step: str
     name: str
-    cause: str  # one line of its output
+    output: str
     repeat: Callable[[], bool] | None  # runs it again, and says whether it passed
 
     @property
@@ -97,7 +89,7 @@ class Tally:
         self, step: str, name: str, output: str, repeat: Callable[[], bool] | None = None
     ) -> None:
         """repeat: only for a timeout, or a test of an outside suite."""
-        failure = Failure(step, name, cause_of(output), repeat)
+        failure = Failure(step, name, output, repeat)
         self.failures.append(failure)
         self.show(f"{failure.title} (first attempt)" if repeat else failure.title, output)
 
@@ -110,24 +102,33 @@ class Tally:
         failed = sum(failure.step == step for failure in self.failures)
         return f"passed {self.passed[step]}, failed {failed}, skipped {self.skipped[step]}"
 
-    def finish(self) -> int:
-        """Repeats what may be repeated, prints the totals, and returns the exit code."""
+    def _excerpts(self, most: int) -> list[str]:
+        """The failures share so many lines. What one leaves goes to the next."""
+        lines: list[str] = []
+        for at, failure in enumerate(self.failures):
+            share = (most - len(lines)) // (len(self.failures) - at)
+            if share > 1:
+                lines += [f"---- {failure.title}", *excerpt(failure.output, share - 1)]
+        return lines
+
+    def repeat(self) -> None:
+        """What may be repeated."""
         repeats = [(failure, failure.repeat) for failure in self.failures if failure.repeat]
         for failure, repeat in repeats if len(repeats) <= REPEATS_MAX else ():
             if repeat():
                 self.failures.remove(failure)
                 self.count_repeated(failure.step, failure.name)
+
+    def finish(self) -> int:
+        """Prints the summary, and returns the exit code."""
+        lines = []
         if self.repeated:
-            say("Passed only when repeated:", *(f"  {title}" for title in self.repeated))
+            lines += ["Passed only when repeated:", *(f"  {title}" for title in self.repeated)]
         if self.failures:
-            say("Failed:", *(f"  {one.title}\n    {one.cause}" for one in self.failures))
+            lines += [f"The whole output of each failure is in {self.kept}.", "Failed:"]
+        for failure in self.failures:
+            lines += [f"  {failure.title}", f"    {cause_of(failure.output)}"]
+        say(*self._excerpts(SUMMARY_LINES - len(lines)), *lines)
         passed = self.passed.total()
         say(f"{passed} passed, {len(self.failures)} failed, {self.skipped.total()} skipped")
         return 1 if self.failures or not passed else 0
-
-
-def cause_of(output: str) -> str:
-    for pattern in CAUSES:
-        if found := re.findall(pattern, output, re.M):
-            return str(found[-1])[:CAUSE_CHARS]
-    return "no output"
