@@ -8,6 +8,11 @@ on:
     - cron: "17 2 * * *"
   workflow_dispatch:
   workflow_call:
+    inputs:
+      what:
+        description: The argument of ./check
+        type: string
+        required: true
 
 permissions:
   contents: read
@@ -21,7 +26,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        what: ${{ fromJSON(github.event_name == 'schedule' && '["--suites", "search"]' || '["--all"]') }}
+        what: ${{ fromJSON(github.event_name == 'schedule' && '["--suites", "search"]' || format('["{0}"]', inputs.what || '--all')) }}
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     # Tests make namespaces and mount small volumes, and --all fails if they are skipped.
@@ -40,7 +45,7 @@ jobs:
           fetch-depth: 0 # upgrades are tested from the released commits
           persist-credentials: false
 
-      - name: Keep the released servers and the consensus engine
+      - name: Keep the released servers, the consensus engine and the record of analysed files
         uses: actions/cache@v4
         with:
           path: ~/.cache/holdwater

@@ -13,6 +13,7 @@ import shlex
 import subprocess
 import sys
 import tempfile
+import types
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -73,6 +74,12 @@ NatsParse nats_parse(NatsParser *parser, char *data, size_t len, NatsOp *op, siz
         memcpy(to, op->subject.ptr, op->subject.len);
     return parse;
 }
+"""
+FAULTY_SIMULATION = """#!/bin/sh
+[ "$1" -le 1000007 ] && [ $(($1 + $2)) -gt 1000007 ] || exit 0
+echo "cluster_sim_test  1000007: a write is lost"
+echo "$2 seeds, 1 failed"
+exit 1
 """
 # No signal handler runs in this fuzzer. It ends by a CPU limit unless it is stopped another way.
 FUZZER_WITHOUT_SIGNALS = """
@@ -259,6 +266,29 @@ def the_last_lines_tell_of_each_failure(options, folder):
         for text in f"the error of server {number}", f"line {number}, in a_test: assert done.returncode":
             assert text in last
         assert f"the last words of command {number}" in last.partition("Failed:")[2]
+
+
+@test
+def a_seed_that_has_failed_fails_again_after_an_edit(options, folder):
+    def search(checksum):
+        def step(context):
+            context.builds.plain = types.SimpleNamespace(folder=folder, make=lambda _: True)
+            steps.sim_search(context)
+
+        steps._code_checksum = lambda: checksum
+        return verdict(folder, step)
+
+    program = folder / "tests/sim/cluster_sim_test"
+    program.parent.mkdir(parents=True)
+    program.write_text(FAULTY_SIMULATION)
+    program.chmod(0o700)
+    kinds.NICE_COMPUTE = 0
+    steps.FAILED_SEEDS = folder / "seeds"
+    steps.FAILED_SEEDS.write_text("# none\n")
+    assert search(2)[0] == 0
+    for checksum in 1, 2:
+        assert_fails(search(checksum), "    cluster_sim_test  1000007: a write is lost\n")
+    assert steps.FAILED_SEEDS.read_text() == "# none\n1000007\n"
 
 
 @test

@@ -10,12 +10,14 @@ CAUSES = (
     r"^(SUMMARY: \w+Sanitizer: .*)",
     r"(ended with -?\d+, which the test did not ask for)",
     r"^Traceback \(most recent call last\):\n(?: .*\n)+(\S.*)",
-    r"^((?:\[ +ERROR +\] --- )?seed \d+.*|\[ +ERROR +\] --- .*|\S+:\d+:\d+: error: .*)",
+    r"^((?:seed|\w+_sim_test \w*) \d+: .*)",
+    r"^(\[ +ERROR +\] --- .*|\S+:\d+:\d+: error: .*)",
     r"^ *(\S.*)",
 )
 # Lines that tell more than their neighbours, the best first.
 TELLING = (
-    r"\[(ERR|FTL)\]|^ *#[0-5] |\[ +(ERROR|LINE|FAILED) +\]|\berror: |^seed \d|Sanitizer|^\w*Error",
+    r"\[(ERR|FTL)\]|^ *#[0-5] |\[ +(ERROR|LINE|FAILED) +\]|\berror: |Sanitizer|^\w*Error"
+    r"|^(seed|\w+_sim_test \w*) \d+: ",
     r'^  File "|\[WRN\]',
 )
 ROUTINE = r"\[(INF|DBG|TRC)\]|^\[ *(RUN|OK|=+) *\]"

@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import platform
+import re
 import shlex
 import sys
 import sysconfig
@@ -23,6 +24,7 @@ GENUINE = str(Path(PYTHON).with_name("nats-server"))
 SHARED = Path(os.environ.get("HOLDWATER_SHARED", ROOT.parent / "shared"))
 ASAN_PARTS_OF_ALL = 8
 SEARCH_BATCH = 20
+FAILED_SEEDS = ROOT / "tests/sim/failed_seeds.txt"
 # Each seed of a cluster is a new process. Huge pages and larger malloc caches save a quarter of it.
 SIM_ENV = {"GLIBC_TUNABLES": "glibc.malloc.tcache_count=500:glibc.malloc.hugetlb=1"}
 LIFE_SEEDS = (59, 98, 37, 86, 159)  # together they have each event, and one, three and five servers
@@ -242,15 +244,32 @@ def sim_seeds(context: Context) -> None:
     commands(context, "sim-seeds", {**mutations, **seeds}, SIM_ENV)
 
 
+def _failed_seeds() -> list[int]:
+    lines = (line.partition("#")[0].strip() for line in FAILED_SEEDS.read_text().splitlines())
+    return [int(line) for line in lines if line]
+
+
+def _keep_failed_seeds(context: Context, step: str) -> None:
+    """The next edit chooses other seeds, which would hide the failure."""
+    told = "\n".join(one.output for one in context.tally.failures if one.step == step)
+    failed = {int(seed) for seed in re.findall(r"(?m)^cluster_sim_test +(\d+): ", told)}
+    if new := sorted(failed - set(_failed_seeds())):
+        with FAILED_SEEDS.open("a") as file:
+            file.write("".join(f"{seed}\n" for seed in new))
+        say(f"{step}: added to {FAILED_SEEDS}: {' '.join(map(str, new))}")
+
+
 def sim_search(context: Context) -> None:
-    """Seeds of the cluster simulation: up to two minutes of CPU, unless the run is long."""
+    """Seeds of the cluster simulation: those that have failed, and fresh ones for up to two minutes
+    of CPU, unless the run is long."""
     build = context.builds.plain
     if not build.make("tests/sim/cluster_sim_test"):
         return
     first = _code_checksum() * 1_000_000
     starts = range(first, first + _count(context, 300, 10_000), SEARCH_BATCH)
-    batches = [(start, SEARCH_BATCH) for start in starts]
+    batches = [(seed, 1) for seed in _failed_seeds()] + [(start, SEARCH_BATCH) for start in starts]
     commands(context, "sim-search", _seeds(build, {"cluster": batches}), SIM_ENV)
+    _keep_failed_seeds(context, "sim-search")
 
 
 def search(context: Context) -> None:
@@ -273,6 +292,7 @@ def search(context: Context) -> None:
 
     with ThreadPoolExecutor(JOBS) as pool:
         list(pool.map(work, range(JOBS)))
+    _keep_failed_seeds(context, "search")
     count = len(done) * SEARCH_BATCH
     say(f"search: ran {count} seeds, from {first} to {first + count - 1}")
 
