@@ -52,6 +52,7 @@ world_lib = static_library(
 comparisons = ['-Wl,--wrap=subject_matches,--wrap=subject_overlaps,--wrap=subject_is_subset',
   '-Wl,--wrap=subject_index_find']
 own_wraps = {
+  'abandoned_try_test': ['-Wl,--wrap=block_cache_get'],
   'consumer_crowd_test': ['-Wl,--wrap=consumer_start,--wrap=consumer_delta_free,--wrap=pending_find',
     '-Wl,--wrap=consumer_set_save_one,--wrap=memmove'],
   'consumer_turns_test': ['-Wl,--wrap=mem_free,--wrap=consumer_on_stream_config',

@@ -29,6 +29,7 @@ jetstream_tests += files(
 )
 world_tests += files(
   'stream_ahead_test.c',
+  'abandoned_try_test.c',
   'cold_index_test.c',
   'stream_read_test.c',
   'stream_search_test.c',
