@@ -477,7 +477,7 @@ def _lives(context: Context, step: str, *which: str) -> None:
 
 def lives(context: Context) -> None:
     """The fixed lives of a cluster, and a few seeds."""
-    seeds = () if context.changed else LIFE_SEEDS[: _count(context, 1, len(LIFE_SEEDS))]
+    seeds = () if context.changed else LIFE_SEEDS[: _count(context, 2, len(LIFE_SEEDS))]
     _lives(context, "lives", "--fixed", *(f"--seed={seed}" for seed in seeds))
 
 
