@@ -159,7 +159,5 @@ def contents(member, stream):
     with member.wire() as wire:
         state = call(wire, f"STREAM.INFO.{stream}")["state"]
         messages = messages_of(wire, stream)
-        if "lost" in state:  # it lists messages that are being repaired, and the reads have waited for that
-            state = call(wire, f"STREAM.INFO.{stream}")["state"]
     assert len(messages) == state["messages"], (len(messages), state)
     return state, messages

@@ -43,14 +43,15 @@ static void write_deleted(Buf *out, Stream *stream) {
     buf_append_char(out, ']');
 }
 
-/* Which messages the disk no longer gives; how long they were is not known any more. */
+/* Which messages the disk no longer gives; how long they were is not known any more. While gets
+ * wait for a repair, none is lost yet. */
 static void write_lost(Buf *out, Stream *stream) {
     MsgScan scan;
     uint64_t seq;
     const MsgSlot *slot;
     unsigned listed = 0;
 
-    if (!stream->state.damaged || stream_index_is_lost(stream))
+    if (!stream->state.damaged || stream->is_repairing || stream_index_is_lost(stream))
         return;
     buf_append_lit(out, ",\"lost\":{\"msgs\":[");
     msg_scan_up(&scan, stream->index, 0);

@@ -630,6 +630,10 @@ static void info_shows_subjects_deleted_and_lost(void **state) {
                "\"lost\":{\"msgs\":[13],\"bytes\":0},\"consumer_count\":0},\"cluster\":{\"leader\":"
                "\"srv\"}"
                ",\"ts\":"));
+    buf_clear(&out);
+    stream->is_repairing = true; /* another replica is being asked for it */
+    stream_state_write(&out, stream, NULL);
+    assert_null(strstr(buf_text(&out), "\"lost\""));
     buf_done(&out);
     stream_free(stream);
 }
