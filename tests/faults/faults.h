@@ -38,6 +38,9 @@ typedef enum RuleKind {
     /* error: the offset of a bad sector. Direct reads of its 4 KiB fail, and cached reads of the
      * MiB around it, as with a page cache that has large pages. */
     RULE_SECTOR,
+    /* A read is not cached, and hangs until the rule is off. Other calls go on, and so do the reads
+     * of workers, which would stop the whole server. */
+    RULE_STALL,
 } RuleKind;
 
 typedef struct Rule {

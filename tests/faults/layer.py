@@ -5,7 +5,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from server import Server  # noqa: E402
 
 OPEN, READ, WRITE, SYNC, SYNC_DIR, RENAME, REMOVE, CREATE, DURABLE = (1 << i for i in range(9))
-ERROR, SHORT, TORN, CUT, KILL, WAIT, FLIP, LOST, SHIFT, SECTOR = range(10)
+ERROR, SHORT, TORN, CUT, KILL, WAIT, FLIP, LOST, SHIFT, SECTOR, STALL = range(11)
 HEAD, RULE = struct.Struct("<IIIIqQQ"), struct.Struct("<IIiIQQQ64s")
 RULES, FOREVER = 8, 1 << 60
 

@@ -196,6 +196,12 @@ static bool meets_sector(const Rule *rule, int fd, size_t len, off_t offset) {
            rule->error / unit <= (offset + (off_t)len - 1) / unit;
 }
 
+static bool is_worker(void) {
+    char name[16];
+    return pthread_getname_np(pthread_self(), name, sizeof name) == 0 &&
+           strncmp(name, "worker", strlen("worker")) == 0;
+}
+
 ssize_t pread64(int fd, void *to, size_t len, off_t offset) {
     char path[PATH_MAX];
     if (!is_fd_ours(fd))
@@ -203,6 +209,11 @@ ssize_t pread64(int fd, void *to, size_t len, off_t offset) {
     pthread_mutex_lock(&lock);
     const Rule *rule = meet(OP_READ, path_of(fd, path, sizeof path));
     ssize_t got;
+    while (rule && rule->kind == RULE_STALL && rule->ops && !is_worker()) {
+        pthread_mutex_unlock(&lock);
+        wait_ms(10);
+        pthread_mutex_lock(&lock);
+    }
     if (rule && rule->kind == RULE_ERROR)
         got = fail(rule);
     else if (meets_sector(rule, fd, len, offset))
@@ -240,7 +251,7 @@ ssize_t preadv64v2(int fd, const struct iovec *parts, int count, off_t offset, i
     pthread_mutex_lock(&lock);
     const Rule *rule = meet(OP_READ, path_of(fd, path, sizeof path));
     pthread_mutex_unlock(&lock);
-    if (meets_sector(rule, fd, parts[0].iov_len, offset))
+    if (meets_sector(rule, fd, parts[0].iov_len, offset) || (rule && rule->kind == RULE_STALL))
         return fail(&(Rule){.error = EAGAIN});
     return rule && rule->kind == RULE_ERROR ? fail(rule)
                                             : real_preadv2(fd, parts, count, offset, flags);

@@ -10,6 +10,8 @@ enum { ENTRIES_GONE_MIN = 64 };
 enum { PREVIEW_ENTRIES = 32 };
 /* With more entries to apply, a replica is catching up, and waits for memory as publishers do. */
 enum { CATCHING_UP_ENTRIES = 8192 };
+/* More than a leader has in flight. */
+enum { UNAPPLIED_MANY = 128 * 1024 };
 
 /* References to the bytes that the entries being applied lie in. Entries come in batches, so they
  * give theirs up together: an atomic operation costs a tenth of a small entry. */
@@ -120,13 +122,21 @@ static bool peek(const Replica *replica, uint64_t index, Record *out_record) {
                OK;
 }
 
-/* Also for entries that are not committed yet. */
+/* Also for entries that are not committed yet, and for those that only the log's cache has: else a
+ * replica that is far behind would wait for one read at a time, and never catch up. */
 static void fetch_behind(const Replica *replica, uint64_t index) {
     Record record;
+    Shared *owner;
     for (unsigned n = 1;
-         n <= JOURNAL_FETCH_ENTRIES && index + n <= replica_tail_last(&replica->tail); n++)
-        if (peek(replica, index + n, &record))
+         n <= JOURNAL_FETCH_ENTRIES && index + n <= replica_tail_last(&replica->tail); n++) {
+        if (peek(replica, index + n, &record)) {
             replica->group->ops->fetch(replica->group, &record);
+        } else if (!replica_entry_of(replica, index + n)->owner &&
+                   replica_read(replica, index + n, &record, &owner) == OK) {
+            replica->group->ops->fetch(replica->group, &record);
+            shared_unref(owner);
+        }
+    }
 }
 
 /* False: the entry must be read from disk first, or is damaged, or is applied in steps. */
@@ -176,6 +186,10 @@ static bool apply_next(Replica *replica, Held *held) {
     if ((index % DIGEST_ENTRIES == 0 || index == replica->fills.digest_index) && !replica->is_gone)
         replica_send_digest(replica);
     return true;
+}
+
+bool replica_has_much_to_apply(const Replica *replica) {
+    return replica->committed > replica->group->index_applied + UNAPPLIED_MANY;
 }
 
 bool replica_is_in_steps(const Replica *replica) {

@@ -379,6 +379,9 @@ void replica_write_raw(Replica *replica, Slice raw);
 /* replica_apply.c */
 /* Applies what is committed, up to max entries; returns how many. The replica may be gone then. */
 uint64_t replica_apply(Replica *replica, uint64_t max);
+/* As a leader it would serve nothing for a while. So it lets others stand for election, and asks
+ * its leader for one message at a time, which counts if the majority needs this replica. */
+bool replica_has_much_to_apply(const Replica *replica);
 /* An entry is applied in part. */
 bool replica_is_in_steps(const Replica *replica);
 

@@ -301,7 +301,8 @@ static bool tick_follower(Replica *replica) {
 }
 
 bool replica_lets_others_stand(const Replica *replica) {
-    return (replica->group->is_reluctant || replica->journal->has_slow_disk) &&
+    return (replica->group->is_reluctant || replica->journal->has_slow_disk ||
+            replica_has_much_to_apply(replica)) &&
            replica->group->id != 0 && replica->quiet.silent_ticks < RELUCTANT_TICKS;
 }
 

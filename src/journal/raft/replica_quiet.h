@@ -61,7 +61,7 @@ void replica_wake_for_work(Replica *replica);
 void replica_wake_followers(Replica *replica);
 /* The server of that member cannot be reached. */
 bool replica_is_away(const Replica *replica, uint64_t member);
-/* It is reluctant, and has not been without a leader for long. */
+/* It is reluctant or has much to apply, and has not been without a leader for long. */
 bool replica_lets_others_stand(const Replica *replica);
 
 /* Before the engine's tick. False: the engine gets none. */

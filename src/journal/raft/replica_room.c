@@ -114,7 +114,9 @@ void replica_room_on_send(const Replica *replica, ConsensusMessage *message) {
     const SpaceBudget budget = store_space_budget(space_of(replica));
     /* A quiet follower takes it back only when a tick sees the change, so a tick must know it. */
     const bool can_take_back = !replica->quiet.is_quiet || replica->journal->was_full;
-    uint64_t window = store_memory_window(replica->journal->store->memory);
+    uint64_t window = replica_has_much_to_apply(replica)
+                          ? 0
+                          : store_memory_window(replica->journal->store->memory);
     if (log_room(replica->journal->store->log) < budget.window_below && budget.window < window)
         window = budget.window;
     if (can_take_back && is_full(replica->journal))
