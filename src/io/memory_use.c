@@ -8,10 +8,14 @@
 #include "io/clock.h"
 #include "io/io_memory.h"
 #include "io/process.h"
+#include "io/thread.h"
 
 enum { LIMIT_KEPT_S = 5, GROWTH_BYTES_PER_NS = 4 };
 
+enum { CLAIM_POLL_MS = 20, CLAIM_WAIT_MS_MAX = 60 * 1000 };
+
 static AtomicCount claimed, limit, limit_due_ns;
+static uint64_t (*_Atomic ceiling_of)(uint64_t limit);
 
 uint64_t memory_size(void) {
     return process_anonymous_bytes() + atomic_count_get(&claimed);
@@ -42,6 +46,27 @@ void memory_claim(uint64_t bytes) {
 
 void memory_unclaim(uint64_t bytes) {
     (void)atomic_count_sub(&claimed, bytes);
+}
+
+void memory_set_ceiling(uint64_t (*ceiling)(uint64_t limit)) {
+    ceiling_of = ceiling;
+}
+
+static bool is_above_ceiling(void) {
+    const MemoryUse use = memory_use();
+    return use.size > ceiling_of(use.limit);
+}
+
+bool memory_claim_when_free(uint64_t bytes) {
+    memory_claim(bytes);
+    for (unsigned ms = 0; ceiling_of && is_above_ceiling(); ms += CLAIM_POLL_MS) {
+        if (ms >= CLAIM_WAIT_MS_MAX) {
+            memory_unclaim(bytes);
+            return false;
+        }
+        thread_sleep((uint64_t)CLAIM_POLL_MS * NS_PER_MS);
+    }
+    return true;
 }
 
 uint64_t memory_trim(void) {

@@ -2,6 +2,7 @@
  * For any thread. */
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
 typedef struct MemoryUse {
@@ -17,6 +18,11 @@ MemoryUse memory_use(void);
  * and publishers do not take its place. Unclaim it once it is written to. */
 void memory_claim(uint64_t bytes);
 void memory_unclaim(uint64_t bytes);
+/* Blocking: claims them, and waits until the others have made way. False: they have not, and
+ * nothing is claimed. Only a process with a ceiling waits; that gives the largest need for a limit.
+ */
+bool memory_claim_when_free(uint64_t bytes);
+void memory_set_ceiling(uint64_t (*ceiling)(uint64_t limit));
 /* MemoryUse.size alone. */
 uint64_t memory_size(void);
 

@@ -11,11 +11,16 @@ enum {
     SAVING_BYTES = 64,
     /* A checkpoint frees at least this share of the margin, and of its own size. */
     WORTH_SHARE = 4,
+    SEGMENT_SHARE = 24,
+    SEGMENT_BYTES_MIN = 4 * 1024 * 1024,
 };
 
 MemoryBudget memory_budget(uint64_t limit) {
     const uint64_t wanted = MARGIN_BYTES + limit / MARGIN_SHARE, most = limit / MARGIN_SHARE_MAX;
     const uint64_t margin = wanted < most ? wanted : most, wait = limit - margin;
+    /* A power of two, like the other sizes of segments. */
+    const uint64_t segment = UINT64_C(1)
+                             << (63 - __builtin_clzll(limit / SEGMENT_SHARE | SEGMENT_BYTES_MIN));
 
     return (MemoryBudget){.early = limit / 2,
                           .slow = wait - margin / 3,
@@ -23,7 +28,8 @@ MemoryBudget memory_budget(uint64_t limit) {
                           .wait = wait,
                           .follow = wait + margin / 4,
                           .last = wait + margin / 2,
-                          .margin = margin};
+                          .margin = margin,
+                          .segment = segment};
 }
 
 MemoryState memory_state_after(MemoryState before, const MemoryBudget *budget,

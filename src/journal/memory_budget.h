@@ -9,13 +9,14 @@
 
 /* Levels of the need, from the lowest; with a limit of 256 MiB as an example. */
 typedef struct MemoryBudget {
-    uint64_t early;  /* 128: checkpoints come early */
-    uint64_t slow;   /* 171: publishers are slowed down while one is made */
-    uint64_t resume; /* 184: those that wait or are refused go on below it */
-    uint64_t wait;   /* 192: publishers wait for a checkpoint; if that fails, they are refused */
-    uint64_t follow; /* 208: a follower that the majority can spare takes no more messages */
-    uint64_t last;   /* 224: no follower does, deletes wait, and no merge of index files begins */
-    uint64_t margin; /* 64: between wait and the limit */
+    uint64_t early;   /* 128: checkpoints come early */
+    uint64_t slow;    /* 171: publishers are slowed down while one is made */
+    uint64_t resume;  /* 184: those that wait or are refused go on below it */
+    uint64_t wait;    /* 192: publishers wait for a checkpoint; if that fails, they are refused */
+    uint64_t follow;  /* 208: a follower that the majority can spare takes no more messages */
+    uint64_t last;    /* 224: no follower does, deletes wait, and no merge or backup takes more */
+    uint64_t margin;  /* 64: between wait and the limit */
+    uint64_t segment; /* 8: the largest new segment of the log, as a backup holds a whole one */
 } MemoryBudget;
 
 MemoryBudget memory_budget(uint64_t limit);

@@ -18,6 +18,8 @@ static void the_levels_are_in_order_and_a_large_limit_has_a_small_margin(void **
     }
     assert_int_equal(memory_budget(256 * MIB).wait, 192 * MIB);
     assert_int_equal(memory_budget(16384 * MIB).wait, 15312 * MIB);
+    assert_int_equal(memory_budget(256 * MIB).segment, 8 * MIB);
+    assert_int_equal(memory_budget(1536 * MIB).segment, 64 * MIB);
 }
 
 static void publishers_wait_before_they_are_refused_and_resume_at_a_lower_level(void **state) {

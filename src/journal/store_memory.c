@@ -74,7 +74,7 @@ void store_memory_free(StoreMemory *memory) {
 
 /* --- any thread --- */
 
-static MemoryBudget budget_of(const StoreMemory *memory) {
+MemoryBudget store_memory_budget(const StoreMemory *memory) {
     return memory_budget(atomic_count_get(&memory->limit));
 }
 
@@ -93,7 +93,8 @@ uint64_t store_memory_window(const StoreMemory *memory) {
     case MEMORY_WAIT:
         return 0;
     case MEMORY_FULL: /* that concerns delete markers */
-        return is_saving(memory) && atomic_count_get(&memory->need) >= budget_of(memory).last
+        return is_saving(memory) &&
+                       atomic_count_get(&memory->need) >= store_memory_budget(memory).last
                    ? 0
                    : UINT64_MAX;
     default:
@@ -104,7 +105,7 @@ uint64_t store_memory_window(const StoreMemory *memory) {
 bool store_memory_stops_follower(const StoreMemory *memory, bool is_needed) {
     if (store_memory_state(memory) != MEMORY_FULL)
         return store_memory_state(memory) == MEMORY_WAIT;
-    const MemoryBudget budget = budget_of(memory);
+    const MemoryBudget budget = store_memory_budget(memory);
     return atomic_count_get(&memory->need) >= (is_needed ? budget.last : budget.follow);
 }
 
@@ -119,7 +120,7 @@ bool journal_lacks_memory(const Journal *journal, const JournalGroup *group) {
 
 MemoryRoom journal_memory_room(const Journal *journal) {
     const StoreMemory *memory = journal->store->memory;
-    const MemoryBudget budget = budget_of(memory);
+    const MemoryBudget budget = store_memory_budget(memory);
     const uint64_t need = atomic_count_get(&memory->need);
     const uint64_t for_saving = atomic_count_get(&memory->for_saving);
 
@@ -334,7 +335,7 @@ static void on_timer(Timer *timer) {
     }
     if (memory->is_trimming || !store->offload)
         return;
-    if (atomic_count_get(&memory->need) < budget_of(memory).slow) {
+    if (atomic_count_get(&memory->need) < store_memory_budget(memory).slow) {
         atomic_count_set(&memory->unused, 0);
         return;
     }
@@ -354,7 +355,7 @@ void store_memory_relieve_start(StoreMemory *memory) {
     for (unsigned i = 0; i < store->all[0]->count; i++)
         collect_stored(&store->journals[i]);
     const uint64_t unsaved = atomic_count_get(&memory->unsaved);
-    const MemoryBudget before = budget_of(memory);
+    const MemoryBudget before = store_memory_budget(memory);
     if (!memory_is_worth_saving(&before, unsaved, 0))
         return;
     const MemoryBudget budget = measure(memory, &need);

@@ -51,6 +51,7 @@ void store_memory_end_checkpoint(StoreMemory *memory, uint64_t state_bytes);
 
 /* The rest is for any thread. */
 MemoryState store_memory_state(const StoreMemory *memory);
+MemoryBudget store_memory_budget(const StoreMemory *memory);
 /* With so many bytes of its messages in flight, a group lets further ones wait. UINT64_MAX: never.
  */
 uint64_t store_memory_window(const StoreMemory *memory);

@@ -157,8 +157,9 @@ void store_space_plan(StoreSpace *space) {
     if (!space->planned_claim)
         atomic_count_set(&space->unclaimed_capacity, space->planned_capacity);
     const SpaceBudget budget = store_space_budget(space);
+    const uint64_t in_memory = store_memory_budget(space->store->memory).segment;
 
-    log_set_limits(log, &(LogLimits){.segment_bytes = budget.segment,
+    log_set_limits(log, &(LogLimits){.segment_bytes = least_nonzero(budget.segment, in_memory),
                                      .free_min = budget.checkpoint_free,
                                      .free_for_spares = budget.spare_free,
                                      .spare_bytes_min = budget.allocated,

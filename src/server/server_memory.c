@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "io/clock.h"
 #include "io/memory_use.h"
+#include "journal/memory_budget.h"
 #include "server/server_private.h"
 
 /* What the kernel needs of the limit for itself, and for the program's code. */
@@ -29,4 +30,14 @@ static void on_timer(Timer *timer) {
 void server_watch_start_memory(Server *server) {
     timer_init(&server->start_memory_timer, on_timer);
     timer_set(server->main, &server->start_memory_timer, clock_mono_ns());
+}
+
+static uint64_t ceiling_of(uint64_t limit) {
+    return memory_budget(limit).last;
+}
+
+/* From now on the store makes way for a backup that needs memory. */
+void server_end_start_memory(Server *server) {
+    timer_cancel(server->main, &server->start_memory_timer);
+    memory_set_ceiling(ceiling_of);
 }

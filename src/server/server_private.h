@@ -121,8 +121,9 @@ struct Server {
 };
 
 #define FATAL(event, ...) LOG_AT(LOG_FATAL, event, __VA_ARGS__)
-/* server_memory.c: sets start_memory_timer, which is to be cancelled when the store is open. */
+/* server_memory.c: from the beginning of the recovery, and at its end. */
 void server_watch_start_memory(Server *server);
+void server_end_start_memory(Server *server);
 
 /* The text of errno, as Go words it: "address already in use". */
 const char *server_os_error(char reason[128]);

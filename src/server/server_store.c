@@ -158,7 +158,7 @@ static void log_refusal(const Server *server, Status status) {
 static void on_recovered(Worker *here, Mail *mail) {
     (void)here;
     Server *server = CONTAINER_OF(mail, Server, recovered);
-    timer_cancel(server->main, &server->start_memory_timer);
+    server_end_start_memory(server);
     if (server->store_status == OK) {
         server_derive_storage_limit(server);
         server_log_jetstream(server);

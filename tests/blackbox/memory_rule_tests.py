@@ -4,8 +4,11 @@ import contextlib
 import json
 import random
 import subprocess
+import tempfile
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
+from backup_schedule_tests import NEVER, SYSTEM, back_up, status
 from memory_limit import (
     BUCKET,
     FULL,
@@ -188,3 +191,45 @@ def large_gets_wait_for_memory_and_all_are_answered(context):
             with ThreadPoolExecutor(clients) as pool:
                 assert list(pool.map(count_answers, wires)) == [each] * clients
         assert peak(server) < LIMIT
+
+
+@contextlib.contextmanager
+def with_backups(context, limit):
+    """Its log has the default segments, which grow to 64 MiB."""
+    with tempfile.TemporaryDirectory() as folder:
+        conf = f'workers: 2\n{SYSTEM}backup {{ to: "{folder}", {NEVER} }}\n'
+        with set_limit(Server(context.binary, conf, monitor=True, jetstream=True), limit) as server:
+            until(lambda: "last_attempt" in status(server), "the backup after a start")
+            create(server, "E", "e")
+            messages = ((b"e", b"", (b"%d" % n).ljust(100_000)) for n in range(400))
+            assert publish_all(server.port, messages) == (400, None)
+            yield server
+
+
+def largest_segment(server):
+    return max(path.stat().st_size for path in Path(server.dir, "store").rglob("*.log"))
+
+
+@test(heavy=True)
+def a_backup_fits_into_the_memory(context):
+    with with_backups(context, LIMIT) as server:
+        assert largest_segment(server) <= LIMIT // 16
+        back_up(server)
+        assert peak(server) < LIMIT
+
+
+@test(heavy=True)
+def a_backup_waits_for_the_memory_that_a_large_old_segment_takes(context):
+    limit = 128 << 20
+    with with_backups(context, None) as server, ThreadPoolExecutor(1) as pool:
+        assert largest_segment(server) == 64 << 20
+        server.stop()
+        set_limit(server, limit).start()
+        create(server, "KV_b", "$KV.b.>", storage="memory", **BUCKET)
+        assert publish_all(server.port, puts(range(10**6)))[1]["description"] == FULL
+        backup = pool.submit(back_up, server)
+        until(lambda: server.metric("holdwater_memory_needed_bytes") > limit, "the backup's claim")
+        with Wire(server.port) as wire:
+            assert wire.api("STREAM.DELETE.KV_b")["success"]
+        backup.result()
+        assert peak(server) < limit

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/sort.h"
 #include "io/disk.h"
+#include "io/memory_use.h"
 #include "store/format/block_find.h"
 #include "store/format/key_file.h"
 #include "store/format/path.h"
@@ -147,7 +148,13 @@ static Status make_room(StoreScan *scan, uint64_t size) {
         return OK;
     mem_free(scan->bytes);
     scan->bytes_cap = 0;
+    scan->bytes = NULL;
+    if (!memory_claim_when_free(size))
+        return ERR_MEMORY;
     scan->bytes = mem_try_alloc(size);
+    if (scan->bytes)
+        memset(scan->bytes, 0, size); /* so that the process's size shows it */
+    memory_unclaim(size);
     if (!scan->bytes)
         return ERR_MEMORY;
     scan->bytes_cap = size;
