@@ -13,6 +13,8 @@
 
 /* If the others have not committed what it dropped by then, they need it. */
 #define NEEDED_AFTER_NS ((uint64_t)1 * NS_PER_S)
+/* After so long, the last reply of a follower that lags says nothing of its room. */
+#define SILENT_AFTER_NS ((uint64_t)REPLICA_ELECTION_TICKS_MAX * REPLICA_TICK_MS * NS_PER_MS)
 
 /* In commit_term of a reply, which Raft uses only for votes. Any other value is a window in bytes.
  * Older releases send 0, and ignore it. To 0.4.0, WINDOW_NO_MEMORY is a tiny window. */
@@ -172,10 +174,18 @@ static ConsensusProgress progress_of(const Replica *replica, uint64_t member) {
     return (ConsensusProgress){0};
 }
 
-/* A snapshot takes too long for publishers to wait. */
+static bool is_silent(const Replica *replica, uint64_t member) {
+    const ReplicaHeard *heard = replica_heard_of(replica, member);
+    return !heard || replica->journal->home->now_ns - heard->at_ns >= SILENT_AFTER_NS;
+}
+
+/* A snapshot takes too long for publishers to wait. A follower says nothing until it has saved one,
+ * which a full disk may prevent, and a new leader does not know of the transfer. */
 static bool takes_more_soon(const Replica *replica, uint64_t member, uint64_t bytes) {
-    return is_within(window_of(replica, member), bytes) &&
-           !progress_of(replica, member).needs_a_state;
+    const ConsensusProgress progress = progress_of(replica, member);
+    const bool lags = member != replica->id && progress.durable < replica->committed;
+    return is_within(window_of(replica, member), bytes) && !progress.needs_a_state &&
+           !(lags && is_silent(replica, member));
 }
 
 /* The room of a follower that lags is of no use: a full one would pay for the commits from its
