@@ -54,8 +54,10 @@ SpaceBudget space_budget(const SpaceFacts *facts) {
     budget.checkpoint_free = facts->checkpoint_bytes + step / 8;
     budget.merge_free = budget.checkpoint_free + step / 2;
     budget.spare_free = budget.merge_free + step + facts->merge_bytes;
-    /* Without free space, the capacity is little more than the log. */
-    budget.allocated = ALLOCATED_STEPS * least(step_for(facts->used), facts->segment_max);
+    /* Without free space, the capacity is little more than the log. What is in flight can fill a
+       segment, however small a step is. */
+    budget.allocated =
+        ALLOCATED_STEPS * least(most(step_for(facts->used), SEGMENT_MIN), facts->segment_max);
 
     budget.last = least(least(step, budget.segment) / 4, LAST_MAX);
     budget.deletion = least(step, budget.segment) / 2;

@@ -83,12 +83,21 @@ static void the_spares_suffice_for_deletes_and_cleaning_without_free_space(void 
     }
 }
 
+/* A block in flight can fill a segment, which is larger than a step here. */
+static void a_small_log_keeps_three_segments(void **state) {
+    (void)state;
+    const SpaceFacts facts = {.capacity = 32 * MIB, .used = 16 * MIB, .segment_max = 64 * MIB};
+    const SpaceBudget budget = space_budget(&facts);
+    assert_int_equal(budget.allocated, 3 * budget.segment);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_levels_follow_the_volume_its_segments_and_its_merges),
         cmocka_unit_test(every_volume_holds_the_default_limit_and_can_clean_a_segment),
         cmocka_unit_test(a_volume_of_live_records_keeps_no_log_for_followers),
         cmocka_unit_test(the_spares_suffice_for_deletes_and_cleaning_without_free_space),
+        cmocka_unit_test(a_small_log_keeps_three_segments),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -100,11 +100,13 @@ static uint64_t room_for_publishes(const Log *log) {
 
 bool store_space_delays(const StoreSpace *space) {
     const Log *log = space->store->log;
-    if (!log_is_tight(log) || log_is_failed(log))
+    if (!(log_is_tight(log) || log_is_contended(log)) || log_is_failed(log))
         return false;
     const SpaceBudget budget = store_space_budget(space);
     if (store_space_is_full(space))
         return atomic_count_get(&space->is_reclaiming) && room_for_publishes(log) < budget.follow;
+    if (log_is_contended(log) && log_room_in_files(log) < budget.allocated)
+        return true; /* until the log has turned the free space into spares */
     return room_for_publishes(log) < budget.publish + atomic_count_get(&space->headroom);
 }
 

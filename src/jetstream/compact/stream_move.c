@@ -323,7 +323,9 @@ void stream_move_completed(Stream *stream, Status status) {
     if (--self->in_flight || self->phase != PHASE_LANDING || end_or_go_on(self))
         return;
     uint64_t pause_ns = journal_move_pause_ns(stream->js->journal, self->move);
-    if (pause_ns)
+    if (self->move->is_cut_short)
+        finish(self);
+    else if (pause_ns)
         timer_set(stream->group.home, &self->timer, clock_mono_ns() + pause_ns);
     else
         worker_run_next_turn(stream->group.home, &self->task);

@@ -7,19 +7,14 @@
 #include "store/format/block.h"
 #include "store/log/log_space.h"
 
-/* Longer than the pause between two loans to checkpoints (log_lend.c). */
-enum { CONTENDED_MS = 10 * 1000 };
-
-/* Another program may be taking all that becomes free: the unused ends of segments, and the loans.
- * A dense segment then costs more room than it brings, and the reserve must not pay for that. */
-static bool is_reserve_at_risk(const Cleaner *cleaner) {
-    const JournalStore *store = cleaner->store;
-    return clock_mono_ns() < cleaner->reclaim.contended_until_ns &&
-           log_room(store->log) < store_space_budget(store->space).reserve;
+/* Another program may take the free space, and the unused end of each segment that a round fills.
+ * A round then moves only what one spare holds with ease, out of segments that are mostly dead. */
+uint64_t cleaner_live_bytes_max(const JournalStore *store) {
+    return log_is_contended(store->log) ? store_space_budget(store->space).segment / 2 : UINT64_MAX;
 }
 
 static unsigned live_percent_max(const Cleaner *cleaner, bool is_low) {
-    if (is_reserve_at_risk(cleaner))
+    if (log_is_contended(cleaner->store->log))
         return CLEAN_LIVE_PERCENT;
     const uint64_t percent =
         least_nonzero(is_low ? CLEAN_LIVE_PERCENT_MAX : CLEAN_LIVE_PERCENT_THOROUGH,
@@ -65,8 +60,9 @@ static void grant_checkpoints(Cleaner *cleaner, const Look *seen, bool is_low) {
         reclaim->checkpoints = CLEAN_CHECKPOINTS;
         reclaim->waste = waste;
     }
-    if (checkpointer_failures(store->checkpointer) > 1) /* decide() goes on, more slowly */
-        reclaim->checkpoints = 0;
+    /* One gets a loan, which may end the log's contention. decide() goes on, more slowly. */
+    if (checkpointer_failures(store->checkpointer) > 1 && reclaim->checkpoints > 1)
+        reclaim->checkpoints = 1;
     reclaim->waste = least(reclaim->waste, waste);
     reclaim->was_low = is_low;
     reclaim->was_full = is_full;
@@ -90,15 +86,17 @@ static void begin_reclaiming(Cleaner *cleaner, const Look *seen, bool is_low) {
     const bool is_saving = reclaim->checkpoints || !checkpointer_is_idle(store->checkpointer);
     const uint64_t room = log_room(store->log), usable = minus_or_zero(room, budget.last);
     const uint64_t coming = is_saving ? seen->emptied + seen->recent : 0;
+    const uint64_t live_max = cleaner_live_bytes_max(store);
     const uint64_t unreserved = store_space_for_moves(store->space);
     const unsigned percent = live_percent_max(cleaner, is_low);
     LogSegment segment;
 
     if (room + coming >= budget.tight || clock_mono_ns() < reclaim->retry_ns)
         return;
-    choose_one(cleaner, percent, usable, budget.segment);
+    choose_one(cleaner, percent, least(usable, live_max), budget.segment);
     if (cleaner->order.bytes_max <= unreserved)
-        cleaner_choose(cleaner, percent, (budget.tight - budget.wanted) / 2, unreserved);
+        cleaner_choose(cleaner, percent, (budget.tight - budget.wanted) / 2,
+                       least(unreserved, live_max));
     else if (!is_low || coming)
         return;
     reclaim->bytes = reclaim->live = 0;
@@ -142,8 +140,6 @@ bool cleaner_make_room(Cleaner *cleaner, bool is_low) {
     const uint64_t now_ns = clock_mono_ns();
     Look seen;
 
-    if (log_capacity(cleaner->store->log) <= log_file_bytes(cleaner->store->log))
-        reclaim->contended_until_ns = now_ns + (uint64_t)CONTENDED_MS * NS_PER_MS;
     cleaner_look(cleaner, &seen);
     grant_checkpoints(cleaner, &seen, is_low);
     if (!cleaner->round)
@@ -161,5 +157,5 @@ bool cleaner_make_room(Cleaner *cleaner, bool is_low) {
     /* The log recycles a moment after the checkpoint. */
     if (seen.emptied && now_ns - reclaim->active_ns < cleaner->interval_ns)
         return true;
-    return is_low && shorten(cleaner);
+    return is_low && !log_is_contended(cleaner->store->log) && shorten(cleaner);
 }

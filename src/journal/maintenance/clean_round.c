@@ -6,6 +6,7 @@
 #include "io/clock.h"
 #include "journal/group_share.h"
 #include "journal/journal_private.h"
+#include "journal/maintenance/cleaner_private.h"
 #include "store/log/log_space.h"
 
 enum {
@@ -197,11 +198,23 @@ static uint64_t next_piece_bytes(const JournalStore *store, const GroupMove *mov
                                        : usual;
 }
 
+/* Another program has taken the free space since the round was measured out. */
+static bool is_too_large(const JournalStore *store, const GroupMove *move) {
+    const uint64_t max = cleaner_live_bytes_max(store);
+    uint64_t live = 0;
+    LogSegment segment;
+
+    for (size_t i = 0; i < move->segment_count && max != UINT64_MAX; i++)
+        if (log_segment_at(store->log, move->segments[i], &segment) &&
+            segment.number == move->segments[i])
+            live += segment.live;
+    return live > max;
+}
+
 uint64_t journal_move_pause_ns(Journal *journal, GroupMove *move) {
     const JournalStore *store = journal->store;
     const uint64_t bytes = move->bytes - move->bytes_seen;
-    if (log_room(store->log) < move->room_min)
-        move->bytes_left = 0;
+    move->is_cut_short |= log_room(store->log) < move->room_min || is_too_large(store, move);
     if (store->offload == NULL || bytes == 0)
         return 0; /* stepped; or nothing was written */
     const uint64_t now_ns = clock_mono_ns();

@@ -28,7 +28,6 @@ typedef struct Reclaim {
     LogPosition head;       /* when it began */
     unsigned dense_percent; /* segments that are so live were no smaller once moved; 0 = none */
     bool was_low, was_full;
-    uint64_t contended_until_ns; /* a while after the volume last had no free space */
 } Reclaim;
 
 struct Cleaner {
@@ -95,6 +94,8 @@ void cleaner_append_filler(Cleaner *cleaner);
 
 /* --- clean_room.c --- */
 
+/* Of the segments of a round, whatever the room. Any thread. */
+uint64_t cleaner_live_bytes_max(const JournalStore *store);
 /* Checkpoints would free a segment, or let one be cleaned. */
 bool cleaner_awaits_checkpoints(const Cleaner *cleaner, const Look *seen, bool is_low);
 /* A round that was to make room has ended. */

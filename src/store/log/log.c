@@ -112,7 +112,7 @@ void log_close(Log *log) {
     disk_share_unref(log->share);
     try_lock_free(log->try_lock);
     vec_done(&log->segments);
-    vec_done(&log->spares);
+    log_spares_done(log);
     vec_done(&log->hold.segments);
     vec_done(&log->wipe.queue);
     vec_done(&log->wipe.strays);
@@ -132,6 +132,7 @@ Status log_start(Log *log) {
     Status status = mailbox_open(&log->helper_box);
     if (status != OK)
         return status;
+    log_remove_spares(log, LOG_SPARES_MAX); /* only now does it know how many must stay */
     log_remove_old_segments(log);
     log->is_threaded = true;
     status = thread_start("log-helper", log_helper_run, log, &log->helper);
@@ -390,7 +391,7 @@ static Status add_spare(Log *log, uint64_t number) {
     if (number > log->spare_number_last)
         log->spare_number_last = number;
     Segment spare = {number, bytes & ~(uint64_t)(BLOCK_ALIGN - 1), .is_dirty = true};
-    vec_push(&log->spares, spare);
+    log_keep_spare(log, spare);
     return OK;
 }
 

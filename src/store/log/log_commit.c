@@ -46,7 +46,7 @@ static uint64_t wait_until(Log *log) {
         return log->is_resuming ? 0 : log->resume_at_ns;
     if (log_is_wiping_head(log))
         return clock_mono_ns();
-    if (log_is_tight(log))
+    if (log_is_tight(log) || log_is_contended(log))
         until = clock_mono_ns() + (uint64_t)LOG_SPACE_CHECK_MS * NS_PER_MS;
     if (log->sync_due_ns && !log->is_sync_running && (until == 0 || log->sync_due_ns < until))
         until = log->sync_due_ns;
@@ -86,7 +86,7 @@ static uint64_t run_once(Log *log) {
 void log_run(void *cookie) {
     Log *log = cookie;
     try_lock_take(log->try_lock);
-    if (log->spares.len == 0)
+    if (log_spare_count(log) == 0)
         log_ask_for_spare(log, 0);
     for (;;) {
         uint64_t until = run_once(log);

@@ -89,7 +89,6 @@ Status log_continue(Log *log, const LogEnd *end) {
     log_zeros_on_head(log);
     log->life_from = log_position_of(log_head_segment(log)->number, log->offset);
     log->life_number = log->number_next;
-    log_remove_spares(log, LOG_SPARES_MAX);
     log_measure_space(log);
     atomic_count_set(&log->bytes_used, log->closed_bytes + log->offset);
     atomic_count_publish(&log->head, log_position_of(log_head_segment(log)->number, log->offset));

@@ -16,15 +16,15 @@ static bool spare_copies_on_write(const Log *log, uint64_t number) {
 
 /* Returns how many there were. */
 static size_t remove_copying_spares(Log *log) {
-    const size_t before = log->spares.len;
+    const size_t before = log_spare_count(log);
 
     for (size_t i = before; i-- > 0;) {
         CLEANUP(path_free)
-        char *path = path_numbered(log->log_dir, "spare.", log->spares.at[i].number, "");
+        char *path = path_numbered(log->log_dir, "spare.", log_spare_at(log, i)->number, "");
         if (disk_copies_on_write(path) && disk_remove(path) == OK)
-            vec_remove_unordered(&log->spares, i);
+            (void)log_take_spare(log, log_spare_at(log, i));
     }
-    return before - log->spares.len;
+    return before - log_spare_count(log);
 }
 
 /* After a failure the file stays as it is, and the next start tries again. */
@@ -64,8 +64,8 @@ bool log_may_reuse_spare(const Log *log, Segment spare) {
 }
 
 bool log_give_up_spare(Log *log) {
-    for (size_t i = 0; i < log->spares.len; i++) {
-        Segment *spare = &log->spares.at[i];
+    for (size_t i = 0; i < log_spare_count(log); i++) {
+        const Segment *spare = log_spare_at(log, i);
         const uint64_t bytes = spare->bytes;
         if (bytes)
             log_cut_spare(log, spare, 0);

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "store/log/log_private.h"
+#include "store/log/log_space.h"
 
 enum {
     /* The smallest loan, or that share of a small segment. */
@@ -23,6 +24,10 @@ typedef struct LendMail {
     Mail mail; /* first */
     Log *log;
 } LendMail;
+
+uint64_t log_loan_bytes_min(const Log *log) {
+    return least_nonzero(LOAN_BYTES_MIN, atomic_count_get(&log->segment_max) / LOAN_SEGMENT_SHARE);
+}
 
 /* False: the last pause has not ended. */
 static bool begin_pause(Log *log) {
@@ -43,11 +48,11 @@ static uint64_t rest_after(uint64_t bytes, uint64_t loan) {
     return (loan < bytes / 2 ? bytes - loan : bytes / 2) & ~(uint64_t)(BLOCK_ALIGN - 1);
 }
 
-static Segment *largest_spare(Log *log) {
-    Segment *largest = NULL;
-    for (size_t i = 0; i < log->spares.len; i++)
-        if (!largest || log->spares.at[i].bytes > largest->bytes)
-            largest = &log->spares.at[i];
+static const Segment *largest_spare(const Log *log) {
+    const Segment *largest = NULL;
+    for (size_t i = 0; i < log_spare_count(log); i++)
+        if (!largest || log_spare_at(log, i)->bytes > largest->bytes)
+            largest = log_spare_at(log, i);
     return largest;
 }
 
@@ -60,13 +65,12 @@ static void on_lend(Worker *here, Mail *mail) {
     uint64_t free_bytes, total;
     if (disk_free_bytes(log->dir, &free_bytes, &total) != OK)
         free_bytes = 0;
-    const uint64_t loan_min =
-        least_nonzero(LOAN_BYTES_MIN, atomic_count_get(&log->segment_max) / LOAN_SEGMENT_SHARE);
+    const uint64_t loan_min = log_loan_bytes_min(log);
     if (free_bytes < loan_min / 2 && !begin_pause(log))
         return;
     const uint64_t loan = loan_min + LOAN_PER_FREE_BYTE * free_bytes;
     const uint64_t unused = log_head_segment(log)->bytes - log->offset;
-    Segment *spare = largest_spare(log);
+    const Segment *spare = largest_spare(log);
     if (!spare || spare->bytes < unused)
         log_cut_head(log, log->offset + rest_after(unused, loan));
     else
@@ -83,10 +87,7 @@ void log_lend_space(Log *log) {
 
 /* The rest of a head without blocks does not count: that segment must not become empty. */
 static uint64_t unused_bytes(Log *log) {
-    uint64_t bytes = log->offset ? log_head_segment(log)->bytes - log->offset : 0;
-    for (size_t i = 0; i < log->spares.len; i++)
-        bytes += log->spares.at[i].bytes;
-    return bytes;
+    return (log->offset ? log_head_segment(log)->bytes - log->offset : 0) + log_spare_bytes(log);
 }
 
 void log_free_space_for_block(Log *log, uint64_t bytes) {
@@ -95,14 +96,16 @@ void log_free_space_for_block(Log *log, uint64_t bytes) {
 
     if (log_is_failed(log) || bytes > BLOCK_SEGMENTS_MAX * atomic_count_get(&log->segment_max))
         return;
-    /* The log leaves free_min. With less, another program may be taking all that becomes free. */
-    if (disk_free_bytes(log->dir, &free_bytes, &total) != OK || free_bytes < free_min)
+    /* Only space that has stayed free shows that no other program would take it. */
+    if (log_is_contended(log) || disk_free_bytes(log->dir, &free_bytes, &total) != OK ||
+        free_bytes < log_loan_bytes_min(log) / 2)
         return;
-    uint64_t lack = minus_or_zero(bytes, (free_bytes - free_min) & ~(uint64_t)(BLOCK_ALIGN - 1));
+    uint64_t lack = (minus_or_zero(bytes + free_min, free_bytes) + BLOCK_ALIGN - 1) &
+                    ~(uint64_t)(BLOCK_ALIGN - 1);
     if (lack > unused_bytes(log))
         return;
-    for (size_t i = 0; i < log->spares.len && lack; i++) {
-        Segment *spare = &log->spares.at[i];
+    for (size_t i = 0; i < log_spare_count(log) && lack; i++) {
+        const Segment *spare = log_spare_at(log, i);
         const uint64_t rest = minus_or_zero(spare->bytes, lack);
         lack -= spare->bytes - rest;
         log_cut_spare(log, spare, rest);

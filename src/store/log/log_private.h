@@ -108,7 +108,7 @@ struct Log {
     bool is_threaded;    /* between log_start and log_stop */
 
     VEC(Segment) segments; /* ascending; the last one is the head */
-    VEC(Segment) spares;   /* named spare.<number> */
+    VEC(Segment) spares;   /* named spare.<number>; only log_spares.c touches the list */
     uint64_t spare_number_last;
     bool is_spare_coming;
     uint64_t helper_bytes;        /* of the spares that the helper makes, wipes or removes */
@@ -135,7 +135,7 @@ struct Log {
     Mailbox *helper_box;
     Thread *helper;
     bool is_stopping, is_helper_stopping;
-    uint64_t space_checked_ns;
+    uint64_t space_checked_ns, contended_until_ns;
     uint64_t lent_ns, loan_pause_ms; /* log_lend.c */
     uint64_t sync_due_ns;            /* sync_interval: 0 = nothing written since the last one */
     bool is_sync_running;
@@ -150,7 +150,7 @@ struct Log {
 
     /* Any thread. */
     AtomicCount records; /* read by this life's recovery and written since */
-    AtomicCount head, floor, bytes_used, spare_bytes, is_full, is_failed;
+    AtomicCount head, floor, bytes_used, spare_bytes, is_full, is_failed, is_contended;
     AtomicCount file_bytes, capacity; /* as last measured; the second with the free space */
     AtomicCount segment_max, free_min, free_for_spares, spare_bytes_min, tight_room; /* LogLimits */
     AtomicCount last_block, is_end_asked;
@@ -203,15 +203,23 @@ void log_sync_cut(const Log *log, DiskFile *file);
 /* log_lend.c: a block needs its room in one piece. Truncates the spares and the head until the free
  * space has that, if they hold enough. */
 void log_free_space_for_block(Log *log, uint64_t bytes);
+/* With less than half of this, a volume counts as having no free space. */
+uint64_t log_loan_bytes_min(const Log *log);
 /* log_space.c: how many spares stay while clients write. */
 size_t log_spares_max(const Log *log);
 void log_measure_space(Log *log);
 
 /* log_spares.c */
-/* After a change of Log.spares. */
-void log_count_spares(Log *log);
+/* Pointers to spares are borrowed until one is kept, taken or removed. */
+size_t log_spare_count(const Log *log);
+const Segment *log_spare_at(const Log *log, size_t index);
+/* Its file exists. */
+void log_keep_spare(Log *log, Segment spare);
+/* It leaves the list, and the last one takes its index. The file is the caller's. */
+Segment log_take_spare(Log *log, const Segment *spare);
+void log_spares_done(Log *log);
 /* The smallest one with room for bytes, or NULL. */
-Segment *log_find_spare(const Log *log, uint64_t bytes);
+const Segment *log_find_spare(const Log *log, uint64_t bytes);
 /* The same, cut to a segment's size. It is made if there is none; NULL: there is no space. */
 const Segment *log_get_spare(Log *log, uint64_t need);
 /* Measures the free space when it is time to, and acts on it. */
@@ -220,7 +228,7 @@ void log_ask_for_spare(Log *log, uint64_t bytes_min);
 void log_on_spare_made(Log *log, Segment spare, Status status);
 /* Bytes of the next spare to be made; 0: there is no space for one of bytes_min. */
 uint64_t log_next_spare_bytes(const Log *log, uint64_t bytes_min);
-void log_cut_spare(Log *log, Segment *spare, uint64_t bytes);
+void log_cut_spare(Log *log, const Segment *spare, uint64_t bytes);
 /* max: how many stay, unless LogLimits.spare_bytes_min takes more. */
 void log_remove_spares(Log *log, size_t max);
 

@@ -154,15 +154,18 @@ static void a_roll_keeps_a_needed_spare_whole_while_little_space_is_free(void **
 }
 
 /* The head has 7 unused pages, the spare has 2, and the log leaves 2 free. */
-static void check_block(uint64_t free_pages, uint64_t pages, Status expected) {
+static void check_block_after(uint64_t free_before, uint64_t free_pages, uint64_t pages,
+                              Status expected) {
     char dir[] = "/tmp/log_recycle_test.XXXXXX";
     Log *log = make_filled_log(dir);
     log_set_floor(log, log_position_of(2, 0));
     log_commit_now(log);
-    assert_int_equal(log->spares.len, 1);
-    log_cut_spare(log, &log->spares.at[0], 2 * BLOCK_ALIGN);
+    assert_int_equal(log_spare_count(log), 1);
+    log_cut_spare(log, log_spare_at(log, 0), 2 * BLOCK_ALIGN);
     log_set_limits(log,
                    &(LogLimits){.segment_bytes = 6 * BLOCK_ALIGN, .free_min = 2 * BLOCK_ALIGN});
+    free_bytes = free_before;
+    log_measure_space(log);
     free_bytes = free_pages * BLOCK_ALIGN;
     cuts = 0;
     const Status status = log_make_room(log, pages * BLOCK_ALIGN);
@@ -173,13 +176,47 @@ static void check_block(uint64_t free_pages, uint64_t pages, Status expected) {
     remove_log(open_log(dir), dir);
 }
 
+static void check_block(uint64_t free_pages, uint64_t pages, Status expected) {
+    check_block_after(free_pages * BLOCK_ALIGN, free_pages, pages, expected);
+}
+
 static void a_block_gets_room_that_lies_in_several_pieces(void **state) {
     check_block(3, 10, OK);
     check_block(3, 11, ERR_FULL);
 }
 
+/* Checkpoints may leave that little for ever. */
+static void a_block_gets_room_while_less_is_free_than_the_log_leaves(void **state) {
+    check_block(1, 8, OK);
+    check_block(1, 9, ERR_FULL);
+}
+
 static void no_room_is_freed_while_another_program_takes_the_space(void **state) {
-    check_block(1, 8, ERR_FULL);
+    check_block_after(1, 3, 8, ERR_FULL);
+}
+
+static void room_is_freed_once_another_program_gives_space_back(void **state) {
+    check_block_after(1, 12, 12, OK);
+}
+
+/* Only log_start knows how many the reserve needs. */
+static void a_start_keeps_the_spares_of_the_reserve(void **state) {
+    char dir[] = "/tmp/log_recycle_test.XXXXXX";
+    Log *log = make_filled_log(dir);
+    log_set_floor(log, log_position_of(SEGMENTS, 0));
+    log_commit_now(log);
+    for (size_t i = 0; i < log_spare_count(log); i++)
+        log_cut_spare(log, log_spare_at(log, i), SEGMENT_BYTES / 2);
+    const uint64_t bytes = log_spare_bytes(log);
+    assert_true(bytes > SEGMENT_BYTES);
+    log_close(log);
+
+    log = open_log(dir);
+    log_set_limits(log, &(LogLimits){.segment_bytes = SEGMENT_BYTES / 2, .spare_bytes_min = bytes});
+    assert_int_equal(log_start(log), OK);
+    log_stop(log);
+    assert_int_equal(log_spare_bytes(log), bytes);
+    remove_log(log, dir);
 }
 
 static void no_room_is_freed_for_a_huge_block(void **state) {
@@ -194,7 +231,10 @@ int main(void) {
         cmocka_unit_test(a_roll_truncates_a_spare_only_after_its_rename_is_synced),
         cmocka_unit_test(a_roll_keeps_a_needed_spare_whole_while_little_space_is_free),
         cmocka_unit_test(a_block_gets_room_that_lies_in_several_pieces),
+        cmocka_unit_test(a_block_gets_room_while_less_is_free_than_the_log_leaves),
         cmocka_unit_test(no_room_is_freed_while_another_program_takes_the_space),
+        cmocka_unit_test(room_is_freed_once_another_program_gives_space_back),
+        cmocka_unit_test(a_start_keeps_the_spares_of_the_reserve),
         cmocka_unit_test(no_room_is_freed_for_a_huge_block),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -74,7 +74,7 @@ void log_tried_resume(Log *log, Status status) {
         log_end_waits(log);
         LOG_INFO("log has recovered: writes are accepted", "dir=%s sealed=%llu", log->dir,
                  (unsigned long long)log_head_segment(log)->number);
-        if (log->spares.len == 0 && log->is_threaded)
+        if (log_spare_count(log) == 0 && log->is_threaded)
             log_ask_for_spare(log, 0);
         return;
     }
@@ -271,7 +271,7 @@ static Status make_spare(Log *log) {
     CLEANUP(path_free) char *path = path_numbered(log->log_dir, "spare.", spare.number, "");
     Status status = disk_create_zeroed(path, spare.bytes, ZEROS_WRITTEN);
     if (status == OK)
-        vec_push(&log->spares, spare);
+        log_keep_spare(log, spare);
     return status;
 }
 
@@ -303,19 +303,18 @@ static Status probe(const char *path) {
 }
 
 static Status probe_spare(Log *log) {
-    Status status = log->spares.len ? OK : make_spare(log);
+    Status status = log_spare_count(log) ? OK : make_spare(log);
     /* One that was a segment must not get that name back after a power cut, once it is written. */
     if (status == OK)
         status = disk_sync_dir(log->log_dir);
     if (status != OK)
         return status;
-    size_t index = log->spares.len - 1;
+    const Segment *spare = log_spare_at(log, log_spare_count(log) - 1);
     CLEANUP(path_free)
-    char *path = path_numbered(log->log_dir, "spare.", log->spares.at[index].number, "");
+    char *path = path_numbered(log->log_dir, "spare.", spare->number, "");
     status = probe(path);
     if (status != OK) {
-        log_note_stray(log, log->spares.at[index]);
-        vec_remove_unordered(&log->spares, index);
+        log_note_stray(log, log_take_spare(log, spare));
         if (disk_remove(path) != OK)
             LOG_DEBUG("spare segment not removed", "path=%s", path);
     }

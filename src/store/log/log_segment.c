@@ -85,14 +85,13 @@ static bool wastes_end_of_head(Log *log) {
 
 /* Its old blocks carry their old number, so nothing has to be cleared. When this fails, a file of
  * the new name may be there: it holds no block, and log_undo_roll removes it. */
-static Status roll(Log *log, size_t spare_index) {
+static Status roll(Log *log, const Segment *next) {
     bool is_leaving = log_is_leaving_head(log);
     bool is_cut = log->shrink_bytes || is_leaving || wastes_end_of_head(log);
     Status status = is_cut ? OK : log_wipe_rest_of_head(log);
     if (status != OK)
         return status;
-    Segment spare = log->spares.at[spare_index];
-    vec_remove_unordered(&log->spares, spare_index);
+    const Segment spare = log_take_spare(log, next);
     uint64_t number = next_number(log);
     CLEANUP(path_free) char *from = path_numbered(log->log_dir, "spare.", spare.number, "");
     CLEANUP(path_free) char *to = path_numbered(log->log_dir, "", number, ".log");
@@ -155,15 +154,14 @@ Status log_make_room(Log *log, uint64_t need) {
         atomic_count_set(&log->is_full, true);
         return ERR_FULL;
     }
-    Status status = roll(log, (size_t)(spare - log->spares.at));
+    Status status = roll(log, spare);
     if (status != OK) {
         log_fail(log, LOG_FAILURE_SEGMENT);
         return ERR_IO;
     }
     log_recycle(log);
-    log_count_spares(log);
     log->space_checked_ns = 0; /* fast writers would use up all spares before the next check */
-    if (log->spares.len == 0 && log->is_threaded)
+    if (log_spare_count(log) == 0 && log->is_threaded)
         log_ask_for_spare(log, 0);
     return OK;
 }
@@ -179,7 +177,7 @@ Status log_retire_empty(Log *log, size_t keep) {
             return status;
         atomic_count_set(atomic_count_table_find(log->sizes, segment.number - log->base), 0);
         count_in_range(log, segment.number, -1);
-        vec_push(&log->spares, spare);
+        log_keep_spare(log, spare);
     }
     return OK;
 }
@@ -269,7 +267,7 @@ void log_add_spare(Log *log, DeadSegment dead) {
     else if (dead.remains == REMAINS_DUE)
         vec_push(&log->wipe.queue, spare);
     else
-        vec_push(&log->spares, spare);
+        log_keep_spare(log, spare);
 }
 
 static bool recycle_one(Log *log, size_t i) {
@@ -316,7 +314,7 @@ void log_recycle(Log *log) {
 }
 
 void log_remove_old_segments(Log *log) {
-    if (log->spares.len || log_has_pending_erasures(log))
+    if (log_spare_count(log) || log_has_pending_erasures(log))
         return;
     if (give_up_dead_segments(log, remove_one) && disk_sync_dir(log->log_dir) != OK)
         LOG_WARNING("removal of old segments not synced", "dir=%s", log->dir);

@@ -4,6 +4,7 @@
 
 #include "base/arith.h"
 #include "base/mem.h"
+#include "io/clock.h"
 #include "io/disk.h"
 #include "store/format/path.h"
 #include "store/log/log_private.h"
@@ -14,6 +15,8 @@ enum {
     WASTEFUL_BYTES_MIN = 2 * LOG_SEGMENT_BYTES,
     RECLAIM_STEPS = 16,
     USUAL_SEGMENT_BYTES_MIN = 2 * LOG_BLOCK_BYTES_MAX,
+    /* Longer than the pause between two loans to checkpoints (log_lend.c). */
+    CONTENDED_MS = 10 * 1000,
 };
 
 /* --- any thread --- */
@@ -35,6 +38,10 @@ uint64_t log_file_bytes(const Log *log) {
 
 uint64_t log_capacity(const Log *log) {
     return atomic_count_get(&log->capacity);
+}
+
+bool log_is_contended(const Log *log) {
+    return atomic_count_get(&log->is_contended) != 0;
 }
 
 void log_measure_soon(Log *log) {
@@ -139,6 +146,13 @@ uint64_t log_room(const Log *log) {
     return minus_or_zero(max > files ? max : files, log_bytes_used(log) + log_submitted_bytes(log));
 }
 
+uint64_t log_room_in_files(const Log *log) {
+    const LogPosition head = log_head(log);
+    const uint64_t rest =
+        minus_or_zero(log_size_of(log, log_position_segment(head)), log_position_offset(head));
+    return minus_or_zero(rest + log_spare_bytes(log), log_submitted_bytes(log));
+}
+
 bool log_is_tight(const Log *log) {
     return log_is_full(log) || log_room(log) < atomic_count_get(&log->tight_room);
 }
@@ -166,6 +180,17 @@ Status log_sync_from(const Log *log, LogPosition from) {
 
 /* --- on the log thread --- */
 
+/* Without any free space nothing shows that the other program has stopped, until a checkpoint gets
+ * a loan that stays. It ends early when that program gives space back. */
+static void note_contention(Log *log, uint64_t capacity, uint64_t free_bytes) {
+    const uint64_t before = log_capacity(log), now_ns = clock_mono_ns();
+    if (free_bytes == 0 || (capacity < before && free_bytes < log_loan_bytes_min(log) / 2))
+        log->contended_until_ns = now_ns + (uint64_t)CONTENDED_MS * NS_PER_MS;
+    else if (capacity > before + log_usual_segment_bytes(log))
+        log->contended_until_ns = 0;
+    atomic_count_set(&log->is_contended, now_ns < log->contended_until_ns);
+}
+
 /* The sum does not change when a spare is made or removed. Meanwhile its bytes may count twice, as
  * a file and as free space, so a measurement can only show that another program has taken some. */
 void log_measure_space(Log *log) {
@@ -174,8 +199,7 @@ void log_measure_space(Log *log) {
         return;
     uint64_t files =
         log->closed_bytes + log_head_segment(log)->bytes + atomic_count_get(&log->hold.bytes);
-    for (size_t i = 0; i < log->spares.len; i++)
-        files += log->spares.at[i].bytes;
+    files += log_spare_bytes(log);
     for (size_t i = 0; i < log->wipe.queue.len; i++)
         files += log->wipe.queue.at[i].bytes;
     files += log->helper_bytes;
@@ -183,8 +207,10 @@ void log_measure_space(Log *log) {
     if (log->helper_bytes && (status != OK || files + free_bytes >= log_capacity(log)))
         return;
     atomic_count_set(&log->file_bytes, files);
-    if (status == OK)
-        atomic_count_set(&log->capacity, files + free_bytes);
+    if (status != OK)
+        return;
+    note_contention(log, files + free_bytes, free_bytes);
+    atomic_count_set(&log->capacity, files + free_bytes);
 }
 
 typedef struct ShrinkMail {

@@ -17,6 +17,11 @@ void log_set_limits(Log *log, const LogLimits *limits);
 /* The files of segments and spares; the same with the volume's free space. As last measured. */
 uint64_t log_file_bytes(const Log *log);
 uint64_t log_capacity(const Log *log);
+/* The volume has no free space, or has lately lost the last of it. So another program may be taking
+ * whatever becomes free, and only the log's own files are sure to stay. */
+bool log_is_contended(const Log *log);
+/* The part of log_room that is ready for blocks: the rest of the head, and the spares. */
+uint64_t log_room_in_files(const Log *log);
 /* An idle log measures only when it is asked to. */
 void log_measure_soon(Log *log);
 

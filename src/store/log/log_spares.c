@@ -1,5 +1,5 @@
-/* The spare segments of a log: finding one for a block, and making, cutting and removing them as
- * spare_plan.h says. */
+/* The list of a log's spare segments: finding one for a block, and making, cutting and removing
+ * them as spare_plan.h says. */
 #include "base/arith.h"
 #include "base/log.h"
 #include "io/clock.h"
@@ -8,14 +8,48 @@
 #include "store/log/log_space.h"
 #include "store/log/spare_plan.h"
 
-void log_count_spares(Log *log) {
+/* --- the list --- */
+
+static void count_bytes(Log *log) {
     uint64_t bytes = 0;
     for (size_t i = 0; i < log->spares.len; i++)
         bytes += log->spares.at[i].bytes;
     atomic_count_set(&log->spare_bytes, bytes);
 }
 
-Segment *log_find_spare(const Log *log, uint64_t bytes) {
+size_t log_spare_count(const Log *log) {
+    return log->spares.len;
+}
+
+const Segment *log_spare_at(const Log *log, size_t index) {
+    ASSERT(index < log->spares.len);
+    return &log->spares.at[index];
+}
+
+static size_t index_of(const Log *log, const Segment *spare) {
+    const size_t index = (size_t)(spare - log->spares.at);
+    ASSERT(index < log->spares.len);
+    return index;
+}
+
+void log_keep_spare(Log *log, Segment spare) {
+    vec_push(&log->spares, spare);
+    count_bytes(log);
+}
+
+Segment log_take_spare(Log *log, const Segment *spare) {
+    const size_t index = index_of(log, spare);
+    const Segment taken = *spare;
+    vec_remove_unordered(&log->spares, index);
+    count_bytes(log);
+    return taken;
+}
+
+void log_spares_done(Log *log) {
+    vec_done(&log->spares);
+}
+
+const Segment *log_find_spare(const Log *log, uint64_t bytes) {
     const size_t i = spare_smallest(log->spares.at, log->spares.len, bytes);
     return i < log->spares.len ? &log->spares.at[i] : NULL;
 }
@@ -50,17 +84,17 @@ static SpareFacts facts_of(const Log *log) {
 
 /* --- cutting and removing --- */
 
-void log_cut_spare(Log *log, Segment *spare, uint64_t bytes) {
+void log_cut_spare(Log *log, const Segment *spare, uint64_t bytes) {
     CLEANUP(path_free) char *path = path_numbered(log->log_dir, "spare.", spare->number, "");
     DiskFile *file;
     /* A segment that a power cut renames back must be whole. */
     if (disk_sync_dir(log->log_dir) != OK || disk_open(path, DISK_WRITE, &file) != OK)
         return;
     if (disk_cut(file, bytes) == OK)
-        spare->bytes = bytes;
+        log->spares.at[index_of(log, spare)].bytes = bytes;
     log_sync_cut(log, file);
     disk_close(file);
-    log_count_spares(log);
+    count_bytes(log);
 }
 
 void log_remove_spares(Log *log, size_t max) {
@@ -69,9 +103,7 @@ void log_remove_spares(Log *log, size_t max) {
         facts.count_max = max;
         const SpareStep step = spare_plan(&facts);
         if (step.action == SPARE_REMOVE) {
-            const Segment spare = log->spares.at[step.index];
-            vec_remove_unordered(&log->spares, step.index);
-            log_submit_remove(log, spare);
+            log_submit_remove(log, log_take_spare(log, &log->spares.at[step.index]));
         } else if (step.action == SPARE_CUT) {
             log_cut_spare(log, &log->spares.at[step.index], step.bytes);
             goes_on = log->spares.at[step.index].bytes == step.bytes;
@@ -79,7 +111,6 @@ void log_remove_spares(Log *log, size_t max) {
             goes_on = false;
         }
     }
-    log_count_spares(log);
 }
 
 /* --- making --- */
@@ -131,8 +162,7 @@ void log_on_spare_made(Log *log, Segment spare, Status status) {
     log->is_spare_coming = false;
     if (status == OK) {
         log->spare_failed_ns = log->space_checked_ns = 0;
-        vec_push(&log->spares, spare);
-        log_count_spares(log);
+        log_keep_spare(log, spare);
         return;
     }
     LOG_WARNING("no next log segment", "dir=%s bytes=%llu why=%s", log->dir,
@@ -193,7 +223,7 @@ static void wait_for_spare(Log *log, uint64_t need) {
 
 /* A spare may be older than the limits. And segments grow only when they are full, or each erasure
  * would make a larger one. */
-static void cut_to_size(Log *log, Segment *spare, uint64_t need) {
+static void cut_to_size(Log *log, const Segment *spare, uint64_t need) {
     uint64_t bytes = atomic_count_get(&log->segment_max);
     if (log_is_leaving_head(log)) {
         const uint64_t head = log_head_segment(log)->bytes;
@@ -204,16 +234,17 @@ static void cut_to_size(Log *log, Segment *spare, uint64_t need) {
      * be what the last segment has just given back. */
     if (bytes && (log_is_full(log) || free_space(log) < atomic_count_get(&log->free_for_spares))) {
         const SpareFacts facts = facts_of(log);
-        bytes += spare_needed_bytes(&facts, (size_t)(spare - log->spares.at), BLOCK_ALIGN);
+        bytes += spare_needed_bytes(&facts, index_of(log, spare), BLOCK_ALIGN);
     }
     if (need <= bytes && bytes < spare->bytes)
         log_cut_spare(log, spare, bytes);
 }
 
 const Segment *log_get_spare(Log *log, uint64_t need) {
+    log_measure_space(log); /* before a cut hides that another program has taken the free space */
     if (!log_find_spare(log, need))
         wait_for_spare(log, need);
-    Segment *spare = log_find_spare(log, need);
+    const Segment *spare = log_find_spare(log, need);
     if (spare)
         cut_to_size(log, spare, need);
     return spare;

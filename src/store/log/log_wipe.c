@@ -57,14 +57,15 @@ void log_on_spare_wiped(Log *log, Segment spare, Status status) {
     log->is_spare_coming = false;
     if (status == OK) {
         spare.is_dirty = false;
-        vec_push(&log->spares, spare);
+        log_keep_spare(log, spare);
     } else {
         LOG_WARNING("spare segment not overwritten: it is removed", "dir=%s why=%s", log->dir,
                     status_text(status));
         log_submit_remove(log, spare);
     }
     log_remove_spares(log, LOG_SPARES_MAX);
-    if (log->spares.len == 0 && log->wipe.queue.len == 0 && log->is_threaded && !log_is_failed(log))
+    if (log_spare_count(log) == 0 && log->wipe.queue.len == 0 && log->is_threaded &&
+        !log_is_failed(log))
         log_ask_for_spare(log, 0);
 }
 
@@ -83,10 +84,10 @@ static void queue_dirty_spares(Log *log) {
     log_hold_release_dirty(log);
     while (log->wipe.strays.len)
         vec_push(&log->wipe.queue, vec_pop(&log->wipe.strays));
-    for (size_t i = log->spares.len; i-- > 0;)
-        if (log->spares.at[i].is_dirty) {
-            vec_push(&log->wipe.queue, log->spares.at[i]);
-            vec_remove_unordered(&log->spares, i);
+    for (size_t i = log_spare_count(log); i-- > 0;)
+        if (log_spare_at(log, i)->is_dirty) {
+            const Segment spare = log_take_spare(log, log_spare_at(log, i));
+            vec_push(&log->wipe.queue, spare);
         }
 }
 
@@ -168,7 +169,7 @@ void log_wipe_some(Log *log) {
         log->is_spare_coming = true;
         log_submit_wipe(log, vec_pop(&wipe->queue));
     }
-    if (log->spares.len == 0 && log_is_leaving_head(log) && !log_is_full(log))
+    if (log_spare_count(log) == 0 && log_is_leaving_head(log) && !log_is_full(log))
         log_ask_for_spare(log, 0);
     if (log_is_wiping_head(log))
         wipe_piece_of_head(log);
