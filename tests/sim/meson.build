@@ -127,7 +127,7 @@ if has_clusters
   test('cluster_sim_test', cluster_sim_test, args: ['1', '100'], suite: 'sim')
 
   space_calls = ['thread_start', 'thread_join', 'mailbox_wait', 'space_budget', 'log_submit']
-  space_calls += ['store_space_admits', 'log_free_space_for_block']
+  space_calls += ['store_space_admits', 'log_free_space_for_block', 'log_is_contended']
   space_sim_test = executable(
     'space_sim_test',
     'space_sim_test.c',
@@ -136,7 +136,10 @@ if has_clusters
     'space_mutants.c',
     'space_world.c',
     'mutant_clean_room.c',
+    'mutant_log_lend.c',
+    'mutant_replica_fill.c',
     'mutant_replica_room.c',
+    'mutant_store_space.c',
     'link_sim.c',
     'seeds_sim.c',
     'thread_sim.c',

@@ -13,7 +13,9 @@
 
 #include "base/arith.h"
 #include "base/hash.h"
+#include "disk_sim.h"
 #include "journal/journal_private.h"
+#include "machine_sim.h"
 #include "seeds_sim.h"
 #include "space_client.h"
 #include "space_mutants.h"
@@ -23,7 +25,7 @@
 enum {
     SEEDS = 40,
     MUTANT_SEEDS = 200,
-    SEEDS_OF_ALL_RUNS = 20,
+    SEEDS_OF_ALL_RUNS = 40,
     PROBLEM_BYTES = 512,
     KEYS_MAX = 128 * 1024,
     KEYS_READ = 40,
@@ -31,6 +33,8 @@ enum {
     MESSAGE_OVERHEAD = 100,
     RECORD_BYTES = 56, /* besides the value */
     SETTLE_MS = 60 * 1000,
+    SLOW_PUT_MS = 500,
+    CLIENT_TIMEOUT_MS = 5000,
 };
 
 /* What a seed has chosen. */
@@ -169,15 +173,18 @@ static void check_that_writes_resume(void) {
     put_new_keys(removed / 3);
 }
 
-static bool has_recovered(unsigned n) {
-    if (!world.servers[n].is_up || store_space_is_full(world.servers[n].store->space))
-        return false;
+static bool has_caught_up(unsigned n, const char *name) {
     for (unsigned other = 0; other < world.count; other++) {
-        const Stream *mine = server_stream(n, "KV_S1"), *theirs = server_stream(other, "KV_S1");
+        const Stream *mine = server_stream(n, name), *theirs = server_stream(other, name);
         if (!mine || (theirs && mine->group.index_applied < theirs->group.index_applied))
             return false;
     }
     return true;
+}
+
+static bool has_recovered(unsigned n) {
+    return world.servers[n].is_up && !store_space_is_full(world.servers[n].store->space) &&
+           has_caught_up(n, "KV_S0") && has_caught_up(n, "KV_S1");
 }
 
 static void finish(void) {
@@ -203,6 +210,41 @@ static void data_within_the_limit_is_overwritten(void) {
     overwrite(percent_of_volume(60));
 }
 
+/* A publish need not wait for the headroom until cleaning has made it. */
+static void cleaning_is_slow(void) {
+    plan.value_min = plan.value_max = plan.segment_bytes / 16;
+    begin();
+    client_expect(REFUSAL_FAILS, "data within the limit is overwritten without a refusal");
+    put_new_keys(percent_of_volume(2));
+    client_drain();
+    world.are_jobs_held = true;
+    uint64_t waited_ms = 0;
+    while (waited_ms < SLOW_PUT_MS) {
+        const uint64_t began_ms = world.now_ms;
+        client_write(WRITE_PUT, pick(plan.keys));
+        client_drain();
+        waited_ms = world.now_ms - began_ms;
+    }
+    if (waited_ms > CLIENT_TIMEOUT_MS)
+        seed_fail("a put waits for %" PRIu64 " ms; %s", waited_ms, server_describe(0));
+    world.are_jobs_held = false;
+    overwrite(percent_of_volume(20));
+}
+
+/* The store is not full while it waits for a checkpoint, and schedules wait for nobody. */
+static void schedules_reach_the_reserve(void) {
+    begin();
+    client_schedule();
+    world.are_jobs_held = true;
+    client_expect(REFUSAL_FAILS, "data within the limit is stored");
+    put_new_keys(percent_of_volume(20));
+    client_drain();
+    server_occupy(0);
+    world_run(10 * 1000);
+    world.servers[0].foreign_bytes = 0;
+    world.are_jobs_held = false;
+}
+
 static void clients_fill_the_volume(void) {
     begin();
     if (pick(2))
@@ -220,7 +262,7 @@ static bool has_its_spares(unsigned n) {
            log_spare_bytes(store->log) >= store_space_budget(store->space).allocated;
 }
 
-static void another_program_fills_the_volume(void) {
+static void fill_beside_another_program(uint64_t stay_ms) {
     bool had_spares[SERVERS_MAX] = {0};
 
     begin();
@@ -239,7 +281,7 @@ static void another_program_fills_the_volume(void) {
     }
     world.foreign_one_in = 1u << 2 * pick(4);
     put_until_refused();
-    world_run(pick(3000));
+    world_run(stay_ms + pick(3000));
     seed_tell("the other program stops\n");
     world.foreign_one_in = 0;
     /* A tight log has used up its spares. The manual then says to remove some of the files. */
@@ -248,6 +290,10 @@ static void another_program_fills_the_volume(void) {
             world.servers[n].foreign_bytes =
                 minus_or_zero(world.servers[n].foreign_bytes, 3 * plan.segment_bytes);
     check_that_writes_resume();
+}
+
+static void another_program_fills_the_volume(void) {
+    fill_beside_another_program(0);
 }
 
 /* A follower with a smaller volume falls behind, and then the majority needs it. */
@@ -284,6 +330,47 @@ static void a_needed_follower_has_no_room(void) {
     world_run(4000);
     world.servers[full].volume_bytes = plan.volume_bytes;
     server_start(away);
+}
+
+/* The others give up the log that it lacks. */
+static void leave_behind(unsigned late, uint64_t bytes) {
+    begin();
+    client_expect(REFUSAL_FAILS, "data within the limit is stored");
+    server_end(late, END_STOP);
+    world.servers[late].is_kept_down = true;
+    put_new_keys(bytes);
+    client_drain();
+    world_checkpoint();
+}
+
+/* The purges come after the snapshots that fill it. */
+static void a_follower_fills_in_a_snapshot_transfer(void) {
+    const unsigned small = pick(world.count);
+
+    world.servers[small].volume_bytes = percent_of_volume(35);
+    leave_behind(small, percent_of_volume(45));
+    server_start(small);
+    world_run(3000 + pick(3000));
+    client_expect(REFUSAL_IS_REPEATED, "a full follower lets data be removed");
+    for (unsigned stream = 0; stream < STREAMS; stream++)
+        client_purge_stream(stream, middle_seq(stream) * 7 / 4);
+}
+
+/* It is silent meanwhile, and a new leader must not take that for room. */
+static void a_follower_cannot_save_its_snapshot(void) {
+    const unsigned late = pick(world.count);
+
+    leave_behind(late, percent_of_volume(25));
+    server_start(late);
+    disk_sim_freeze("checkpoint.");
+    world_run(3000);
+    const unsigned leader = client_leader();
+    server_end(leader, END_KILL);
+    server_start(leader);
+    put_until_refused();
+    machine_enter(late);
+    disk_sim_freeze(NULL);
+    check_that_writes_resume();
 }
 
 /* As release 0.3.0 or a larger volume leave a store: it is not cleaned, and has such segments. */
@@ -379,21 +466,50 @@ static void a_segment_barely_fits(bool is_large) {
         world.servers[0].volume_bytes = 2 * plan.volume_bytes;
 }
 
+/* Tiny records grow when they move, here by more than the padding of their blocks. */
+static void cleaning_gains_nothing(void) {
+    enum { SEGMENTS = 10, KEYS_OF_A_BLOCK = 236 };
+
+    plan.tiny_to = KEYS_MAX;
+    plan.window_bytes = plan.segment_bytes;
+    begin_old_store(plan.segment_bytes);
+    while (log_bytes_used(world.servers[0].store->log) < SEGMENTS * plan.segment_bytes) {
+        put_new_keys(KEYS_OF_A_BLOCK * message_bytes(0));
+        client_drain();
+    }
+    world_checkpoint();
+    shrink_old_store(2 * plan.segment_bytes);
+    server_start(0);
+    world_run(5000);
+    if (atomic_count_get(&world.servers[0].store->moved_bytes) > 2 * plan.segment_bytes)
+        seed_fail("cleaning goes on though it loses room; %s", server_describe(0));
+    world.servers[0].volume_bytes = plan.volume_bytes;
+}
+
 static uint64_t seed_now;
 
-/* The last digit of a seed chooses its run, so that a search can keep to one. */
+/* A seed's remainder of SEEDS_OF_ALL_RUNS chooses its run, so that a search can keep to one. */
 static void run(void) {
     static void (*const runs[])(void) = {data_within_the_limit_is_overwritten,
                                          clients_fill_the_volume, another_program_fills_the_volume,
                                          old_segments_fill_the_volume};
+    static void (*const follower_runs[])(void) = {
+        a_follower_fills_first, a_needed_follower_has_no_room,
+        a_follower_fills_in_a_snapshot_transfer, a_follower_cannot_save_its_snapshot};
     const uint64_t digit = seed_now % 10;
 
     world.count = digit < 8 ? 1 : 3;
     choose_world();
-    if (digit == 9 && pick(2))
-        a_follower_fills_first();
-    else if (digit == 9)
-        a_needed_follower_has_no_room();
+    if (digit == 9)
+        follower_runs[seed_now / 10 % 4]();
+    else if (seed_now % SEEDS_OF_ALL_RUNS == 24)
+        schedules_reach_the_reserve();
+    else if (seed_now % SEEDS_OF_ALL_RUNS == 34)
+        cleaning_is_slow();
+    else if (seed_now % SEEDS_OF_ALL_RUNS == 35 && world.scale == 16)
+        cleaning_gains_nothing();
+    else if (seed_now % SEEDS_OF_ALL_RUNS == 36)
+        fill_beside_another_program(40 * 1000);
     else if (digit == 7 && world.scale > 1)
         a_segment_barely_fits(seed_now / 10 % 2);
     else

@@ -303,13 +303,13 @@ static bool run_workers(SpaceServer *server) {
 
 static bool run_threads(SpaceServer *server) {
     const bool is_busy = thread_sim_is_ready("log") || thread_sim_is_ready("log-helper") ||
-                         !offload_sim_is_empty(server->offload);
+                         (!world.are_jobs_held && !offload_sim_is_empty(server->offload));
     if (pick(server->log_one_in) == 0)
         thread_sim_run("log");
     let_another_program_write(server);
     if (pick(server->helper_one_in) == 0)
         thread_sim_run("log-helper");
-    if (pick(2))
+    if (pick(2) && !world.are_jobs_held)
         (void)offload_sim_run(server->offload);
     let_another_program_write(server);
     return is_busy;
@@ -381,6 +381,8 @@ void world_run(uint64_t ms) {
 void world_checkpoint(void) {
     for (unsigned n = 0; n < world.count; n++) {
         SpaceServer *server = &world.servers[n];
+        if (!server->is_up)
+            continue;
         checkpointer_request(server->store->checkpointer, 2);
         server->due = UINT32_MAX;
         while (!checkpointer_is_idle(server->store->checkpointer))

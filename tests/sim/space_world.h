@@ -38,6 +38,7 @@ typedef struct SpaceWorld {
     /* A server reads these when it starts. */
     uint64_t segment_bytes, checkpoint_bytes, blob_bytes_min, sync_interval_ns;
     bool is_cleaned, is_encrypted;
+    bool are_jobs_held; /* as by a slow disk: no checkpoint ends */
     /* These act at once. 0: never. */
     unsigned fault_one_in;   /* busy rounds: a server is killed, or loses power */
     unsigned backup_one_in;  /* busy rounds: a backup gets the dead log, which is held until then */
@@ -51,7 +52,7 @@ void world_begin(void);
 /* One round of all servers. Time passes, up to ms_max when all are idle. */
 void world_step(uint64_t ms_max);
 void world_run(uint64_t ms);
-/* Until each server has made two. All are up. */
+/* Until each server that is up has made two. */
 void world_checkpoint(void);
 
 void server_start(unsigned n);

@@ -223,7 +223,7 @@ def sim_seeds(context: Context) -> None:
     build = context.builds.plain
     if not (_make_tests(context) and build.make()):
         return
-    sims = {"space": [(101, 100)]}  # later ones have known failures: tests/sim/README.md
+    sims = {"space": [(101, 100)]}
     if half := int(os.environ.get("SIM_SEEDS", _count(context, 0, 20_000))) // 2:
         sims |= {
             "whole": [(1001, half), (1001 + half, half)],
