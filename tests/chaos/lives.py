@@ -39,6 +39,7 @@ def live(options, plan, obstacle):
             if at not in options.without:
                 life.tell(f"{at} {name} {spell(choices)}")
                 life.chance.seed(f"{plan.seed} {at}")
+                life.may_have_lost |= EVENTS[name].may_lose
                 EVENTS[name].happen(life, **choices)
                 life.check()
         life.end()

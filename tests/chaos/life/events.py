@@ -17,6 +17,7 @@ class Event:
     since: str  # an earlier release lacks its commands or is known to fail, and is upgraded first
     choices: dict = field(default_factory=dict)  # the seed picks one value of each
     servers: int = 1  # at least
+    may_lose: bool = False  # a store may lose writes, so that replicas may be archived
 
 
 SECTOR = {
@@ -29,19 +30,19 @@ HOLE = SECTOR | {"file": ("newest log", "newest log", "log", "index", "checkpoin
 EVENTS = {
     UPGRADE: Event(maintenance.upgrade, 0, ANY, {"how": ("rolling", "rolling", "rolling", "together", "killed", "full", "overwritten")}),
     "kill": Event(maintenance.kill, 2, ANY, {"whom": ("leader", "minority", "all")}),
-    "replace disk": Event(maintenance.replace_disk, 1.5, "0.2.0", {"whom": ("leader", "minority")}, servers=3),
+    "replace disk": Event(maintenance.replace_disk, 1.5, "0.2.0", {"whom": ("leader", "minority")}, servers=3, may_lose=True),
     "change key": Event(maintenance.change_key, 1, ANY, {"by": ("reload", "restart")}),
-    "restore": Event(backups.restore, 1.5, "0.3.0", {"whom": ("all", "all", "minority")}),
+    "restore": Event(backups.restore, 1.5, "0.3.0", {"whom": ("all", "all", "minority")}, may_lose=True),
     "restore stream": Event(backups.restore_stream, 0.5, "0.3.0"),
-    "restore to a time": Event(backups.restore_to_a_time, 0.5, CURRENT),
-    "restore on other hosts": Event(backups.restore_on_other_hosts, 0.5, CURRENT),
+    "restore to a time": Event(backups.restore_to_a_time, 0.5, CURRENT, may_lose=True),
+    "restore on other hosts": Event(backups.restore_on_other_hosts, 0.5, CURRENT, may_lose=True),
     "drill": Event(backups.drill, 0.3, CURRENT),
     "rehearse": Event(backups.rehearse, 0.5, CURRENT),
     "overwrite": Event(space.overwrite, 0.7, CURRENT, {"percent": (50, 60, 68)}),
     "fill": Event(space.fill, 1.5, CURRENT, {"by": ("clients", "another program"), "remedy": tuple(space.REMEDIES)}),
-    "bad sector": Event(damage.bad_sector, 3, CURRENT, SECTOR),
-    "hole": Event(damage.bad_sector, 1, CURRENT, HOLE),
-    "read error": Event(damage.read_error, 0, CURRENT, servers=3),
+    "bad sector": Event(damage.bad_sector, 3, CURRENT, SECTOR, may_lose=True),
+    "hole": Event(damage.bad_sector, 1, CURRENT, HOLE, may_lose=True),
+    "read error": Event(damage.read_error, 0, CURRENT, servers=3, may_lose=True),
     "many keys": Event(limits.many_keys, 0, CURRENT),
     "small values": Event(limits.small_values, 0, CURRENT),
     "local backups": Event(limits.local_backups, 0, CURRENT),

@@ -33,6 +33,7 @@ class Life:
         self.chance = self.nodes.chance
         self.holes = []  # of a single server
         self.damaged = set()  # the names of the servers whose files have had bad sectors
+        self.may_have_lost = False  # a store, in one of the events so far
         self.flags = Bucket(self, "life-flags", keys=12_000, sizes=(1, 200), writes=100)  # has index files
         self.pages = Bucket(self, "life-pages", keys=40, sizes=(20_000, 400_000), writes=1)  # keeps the cleaner busy
         self.jobs, self.objects, self.watchers = Jobs(self), Objects(self), Watchers(self.flags)
@@ -166,10 +167,10 @@ class Life:
         self.until_status(names_them, f"{down} are down")
 
     def is_well(self, report):
-        """A server may go on warning of the bad sectors that it has had, and of its archives."""
+        """A server may go on warning of the bad sectors that it has had, and of its archives after a loss."""
         if report["status"] != "warning":
             return report["status"] == "ok"
-        others = [each for each in report["warnings"] if not re.fullmatch(r"archived replicas [^;]*", each["text"])]
+        others = [each for each in report["warnings"] if not (self.may_have_lost and re.fullmatch(r"archived replicas [^;]*", each["text"]))]
         return all(self.damaged.issuperset(each["servers"]) and OF_DAMAGE.search(each["text"]) for each in others)
 
     def until_clients(self, obstacle):
