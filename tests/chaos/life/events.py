@@ -47,8 +47,8 @@ EVENTS = {
     "small values": Event(limits.small_values, 0, CURRENT),
     "local backups": Event(limits.local_backups, 0, CURRENT),
     "death without room": Event(limits.death_without_room, 0, CURRENT, servers=4),
-    "grow": Event(membership.grow, 0, CURRENT, servers=3),
-    "lose": Event(membership.lose, 0, CURRENT, servers=4),
-    "replace all": Event(membership.replace_all, 0, CURRENT, servers=3),
+    "grow": Event(membership.grow, 0.4, CURRENT, {"by": (1, 2)}, servers=3),
+    "lose": Event(membership.lose, 0.4, CURRENT, servers=4),
+    "replace all": Event(membership.replace_all, 0.2, CURRENT, servers=3),
     "examples": Event(maintenance.examples, 0, CURRENT),
 }

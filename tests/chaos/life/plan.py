@@ -48,16 +48,23 @@ def settings_of(seed, given):
     return SimpleNamespace(**choose({"release": able}, seed) | chosen)
 
 
+def possible_events(servers, replicas):
+    """A lost server's replicas need another one, and two cores cannot run a cluster that keeps growing."""
+    left_out = {"lose": servers <= replicas, "grow": servers > 4}
+    return [name for name, event in EVENTS.items() if event.weight and servers >= event.servers and not left_out.get(name)]
+
+
 def plan_of(seed, length, given):
     """given: settings that the seed shall not choose."""
     settings = settings_of(seed, given)
-    events = {name: event for name, event in EVENTS.items() if event.weight and settings.servers >= event.servers}
-    steps = []
+    steps, servers = [], settings.servers
     for at in range(length):
-        name = min(events, key=lambda name: random.Random(f"{seed} {at} {name}").expovariate(events[name].weight))
-        steps.append((name, choose(events[name].choices, f"{seed} {at}")))
+        names = possible_events(servers, settings.replicas)
+        name = min(names, key=lambda name: random.Random(f"{seed} {at} {name}").expovariate(EVENTS[name].weight))
+        steps.append((name, choices := choose(EVENTS[name].choices, f"{seed} {at}")))
+        servers += choices["by"] if name == "grow" else -1 if name == "lose" else 0
     if settings.release != CURRENT:
-        too_new = (at for at, (name, _) in enumerate(steps) if is_before(settings.release, events[name].since))
+        too_new = (at for at, (name, _) in enumerate(steps) if is_before(settings.release, EVENTS[name].since))
         at = min(next(too_new, length), random.Random(f"{seed} {UPGRADE}").randint(0, length // 2))
         steps.insert(at, (UPGRADE, choose(EVENTS[UPGRADE].choices, seed)))
     return Plan(seed, settings, steps)
