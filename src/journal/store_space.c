@@ -98,6 +98,15 @@ static uint64_t room_for_publishes(const Log *log) {
     return log_is_full(log) ? 0 : log_room(log);
 }
 
+/* The log is about to turn free space into spares, before another program takes it. */
+static bool awaits_spares(const Log *log, const SpaceBudget *budget) {
+    if (!log_is_contended(log))
+        return false;
+    const uint64_t in_files = log_room_in_files(log);
+    const uint64_t free_bytes = minus_or_zero(log_room(log), in_files) + budget->checkpoint_free;
+    return in_files < budget->allocated && free_bytes >= budget->spare_free + budget->segment;
+}
+
 bool store_space_delays(const StoreSpace *space) {
     const Log *log = space->store->log;
     if (!(log_is_tight(log) || log_is_contended(log)) || log_is_failed(log))
@@ -105,9 +114,8 @@ bool store_space_delays(const StoreSpace *space) {
     const SpaceBudget budget = store_space_budget(space);
     if (store_space_is_full(space))
         return atomic_count_get(&space->is_reclaiming) && room_for_publishes(log) < budget.follow;
-    if (log_is_contended(log) && log_room_in_files(log) < budget.allocated)
-        return true; /* until the log has turned the free space into spares */
-    return room_for_publishes(log) < budget.publish + atomic_count_get(&space->headroom);
+    return awaits_spares(log, &budget) ||
+           room_for_publishes(log) < budget.publish + atomic_count_get(&space->headroom);
 }
 
 bool store_space_is_low(const StoreSpace *space) {
