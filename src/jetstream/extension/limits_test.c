@@ -300,6 +300,29 @@ static void a_lease_is_held_and_ends_in_an_interest_stream_without_consumers(voi
     expect(world_ask_with("$KV.b.lock", H("HW-Lease: 1m\r\n"), "you"), "\"seq\":3}");
 }
 
+static void a_touch_tells_the_holder_of_an_end_without_a_marker(void **state) {
+    (void)state;
+    static const struct {
+        const char *subject, *headers, *body;
+    } removals[] = {
+        {API "STREAM.PURGE.KV_b", "", ""},
+        {API "STREAM.PURGE.KV_b", "", "{\"filter\":\"$KV.b.lock\"}"},
+        {API "STREAM.MSG.DELETE.KV_b", "", "{\"seq\":1,\"no_erase\":true}"},
+        {"$KV.b.other", H("Nats-Rollup: all\r\n"), "v"},
+    };
+    for (size_t i = 0; i < sizeof removals / sizeof removals[0]; i++) {
+        begin("\"allow_rollup_hdrs\":true");
+        expect(world_ask_with("$KV.b.lock", H("HW-Lease: 1m\r\n"), "me"), "\"seq\":1}");
+        assert_null(strstr(touch("lock", "\"seq\":1"), "error"));
+        (void)world_ask_with(removals[i].subject, removals[i].headers, removals[i].body);
+        expect(touch("lock", "\"seq\":1"), "\"err_code\":10071");
+        expect(world_ask_with("$KV.b.lock", H("HW-Lease: 1m\r\n"), "you"), "\"seq\":");
+        expect_key("lock", true);
+        expect(touch("lock", "\"seq\":1"), "\"err_code\":10071");
+        world_succeed(API "STREAM.DELETE.KV_b", "");
+    }
+}
+
 static void restart_at_level(uint8_t level) {
     world_close();
     world.options.max_cluster_level = level;
@@ -342,6 +365,7 @@ int main(void) {
         TEST(a_stream_that_is_full_of_leases_stores_its_newest_message),
         TEST(no_limit_refuses_the_end_of_a_lease),
         TEST(a_lease_is_held_and_ends_in_an_interest_stream_without_consumers),
+        TEST(a_touch_tells_the_holder_of_an_end_without_a_marker),
         TEST(a_lease_of_an_earlier_level_is_kept_once_the_level_allows),
         TEST(a_mirror_keeps_the_leases_of_its_origin),
     };
