@@ -1,24 +1,16 @@
 /* Runs in which a reload has taken JetStream from the account on some servers. */
 #include "cluster_stage.h"
-#include "jetstream/start/jetstream.h"
-
-static void set_enabled(unsigned n, bool is_enabled) {
-    machine_enter(n);
-    world.servers[n].enabled[0] = is_enabled;
-    jetstream_on_accounts(world.servers[n].all);
-    world.servers[n].due = UINT32_MAX;
-}
 
 static void finish(void) {
     fault_heal_all();
     for (unsigned n = 0; n < world.count; n++)
-        set_enabled(n, true);
+        server_enable_account(n, true);
     cluster_finish();
 }
 
 static void leader_loses_the_account(void) {
     begin(3);
-    set_enabled(a, false);
+    server_enable_account(a, false);
     publish_within(b, book, ELECTIONS_MS);
     world_run(ELECTIONS_MS);
     if (leads_catalog(a))
@@ -43,7 +35,7 @@ static void leader_loses_the_account(void) {
 /* C cannot win an election before B has given it the last message. */
 static void only_a_server_without_the_account_has_all(void) {
     begin(3);
-    set_enabled(b, false);
+    server_enable_account(b, false);
     server_end(c, END_KILL);
     publish(a, book, 1);
     server_end(a, END_KILL);
@@ -55,7 +47,7 @@ static void only_a_server_without_the_account_has_all(void) {
 static void all_lose_the_account(void) {
     begin(3);
     for (unsigned n = 0; n < world.count; n++)
-        set_enabled(n, false);
+        server_enable_account(n, false);
     world_run(SETTLE_MS);
     uint64_t term = journal_term(&server_stream(a, book->name)->group);
     watch_until_settled(SETTLE_MS);
@@ -63,7 +55,7 @@ static void all_lose_the_account(void) {
     if (journal_term(&server_stream(a, book->name)->group) != term)
         seed_fail("the lead goes round");
     b = next_replica(watch_leader_of(book));
-    set_enabled(b, true);
+    server_enable_account(b, true);
     publish_within(b, book, ELECTIONS_MS);
     finish();
 }

@@ -12,9 +12,12 @@
 #include "cluster_watch.h"
 #include "cluster_watchers.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/meta/catalog_cluster.h"
+#include "jetstream/catalog/meta/membership.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 #include "journal/raft/replica_renew.h"
 #include "link_sim.h"
+#include "machine_sim.h"
 
 enum { PATIENCE_MS = 120 * 1000, POLL_MS = 500, FAULTS_MAX = 6, QUIET_MS = 8000, USES_MAX = 20 };
 
@@ -399,4 +402,46 @@ void failover_return(unsigned region, void (*use)(unsigned via)) {
     world_run(POLL_MS);
     for (unsigned n = 0; n < world.count; n++)
         world.servers[n].has_no_clients = false;
+}
+
+/* ---- confirmations ---- */
+
+/* A question or an answer of server n. Borrowed until the next call. */
+static Slice membership_message(unsigned n, uint64_t replica) {
+    static uint64_t words[3];
+    const Members *members = catalog_on(n)->members;
+
+    words[0] = members_cluster(members);
+    words[1] = replica;
+    words[2] = members_own_number(members);
+    return slice_from(words, 2 * sizeof(uint64_t) + sizeof(uint32_t));
+}
+
+static bool has_confirmed;
+
+static void note_confirmation(void *cookie, Slice server, uint8_t kind, Slice body) {
+    has_confirmed |= kind == CATALOG_MEMBERSHIP;
+}
+
+bool failover_confirms(unsigned n, unsigned asker, uint64_t replica) {
+    const Slice question = membership_message(asker, replica);
+    JetStream *js = world.servers[n].all[0]->jetstream;
+    const RemoteOps *real = js->remote_ops;
+    RemoteOps noting = *real;
+
+    machine_enter(n);
+    noting.tell = note_confirmation;
+    has_confirmed = false;
+    js->remote_ops = &noting;
+    membership_on_question(js->catalog, slice_of_text(world.servers[asker].name), question);
+    js->remote_ops = real;
+    return has_confirmed;
+}
+
+void failover_hear_confirmation(unsigned n, unsigned sender, uint64_t replica) {
+    const Slice answer = membership_message(sender, replica);
+
+    machine_enter(n);
+    membership_on_answer(world.servers[n].all[0]->jetstream->catalog, answer);
+    world.servers[n].due = UINT32_MAX;
 }

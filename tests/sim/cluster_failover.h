@@ -26,3 +26,8 @@ void failover_restart(unsigned region);
 void failover_start_without_link(unsigned region, unsigned ms);
 /* It comes back with its stores, and gets its clients when it has joined. */
 void failover_return(unsigned region, void (*use)(unsigned via));
+
+/* Past the links: whether server n confirms that replica of the meta group when asker asks for it;
+ * and server n hears such a confirmation from sender (catalog/meta/membership.h). */
+bool failover_confirms(unsigned n, unsigned asker, uint64_t replica);
+void failover_hear_confirmation(unsigned n, unsigned sender, uint64_t replica);

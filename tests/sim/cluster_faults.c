@@ -56,6 +56,23 @@ static void set_clock(unsigned n) {
     fault_set_clock(n, (int64_t)pick(21) - 10);
 }
 
+void fault_take_account(unsigned n) {
+    world.servers[n].has_lost_account = true;
+    if (server_is_running(n))
+        server_enable_account(n, false);
+}
+
+/* A server that cannot open the account's streams yet asks for a restart. */
+static void give_account_back(unsigned n) {
+    SimServer *server = &world.servers[n];
+    server->has_lost_account = false;
+    if (!server->is_up)
+        return;
+    server_enable_account(n, true);
+    if (!server->enabled[0])
+        server_end(n, END_STOP);
+}
+
 /* ---- links ---- */
 
 void fault_isolate(unsigned n) {
@@ -216,6 +233,8 @@ void fault_heal(unsigned n) {
         link_sim_cut(n, i, false);
         link_sim_cut(i, n, false);
     }
+    if (server->has_lost_account)
+        give_account_back(n);
     if (!server->is_up)
         server_start(n);
 }

@@ -26,3 +26,5 @@ void fault_any_of_one(unsigned n);
 /* Server n runs, and its disk and links work. */
 void fault_heal(unsigned n);
 void fault_heal_all(void);
+/* A reload takes JetStream from the clients' account, also for later starts, until it is healed. */
+void fault_take_account(unsigned n);

@@ -74,6 +74,8 @@ const ClusterMutant cluster_mutants[CLUSTER_MUTATIONS] = {
                                "returning_region_acknowledges_nothing"},
     [WRITE_WHILE_UNCONFIRMED] = {"write before a failover is ruled out",
                                  "region_returns_before_its_link"},
+    [CONFIRMATION_ENDS_ALL_DOUBTS] = {"serve any copy once the region is confirmed",
+                                      "confirmed_region_has_a_damaged_catalog"},
     [GET_BETWEEN_TWO_LEADERS] = {"answer any get between two leaders",
                                  "gets_show_own_puts_in_a_planned_failover"},
     [FORGET_A_COMMIT] = {"tell a held stream of an abort after a commit"},
@@ -300,11 +302,16 @@ bool mutant_origin_check_admits(Stream *stream, ApiCall *call) {
            real_origin_check_admits(stream, call);
 }
 
-WRAP(stream_may_have_failed_over);
-bool mutant_stream_may_have_failed_over(const Stream *stream) {
-    const bool is_rejoining = stream->js->membership == MEMBERSHIP_REJOINING;
-    return cluster_mutation != (is_rejoining ? WRITE_WHILE_REJOINING : WRITE_WHILE_UNCONFIRMED) &&
-           real_stream_may_have_failed_over(stream);
+WRAP(serve_obstacles);
+unsigned mutant_serve_obstacles(const ServeFacts *facts) {
+    const bool is_rejoining = facts->membership == MEMBERSHIP_REJOINING;
+    unsigned obstacles = real_serve_obstacles(facts);
+    if (cluster_mutation == (is_rejoining ? WRITE_WHILE_REJOINING : WRITE_WHILE_UNCONFIRMED))
+        obstacles &= ~(unsigned)UNSERVED_MAY_HAVE_FAILED_OVER;
+    if (cluster_mutation == CONFIRMATION_ENDS_ALL_DOUBTS &&
+        facts->membership == MEMBERSHIP_CONFIRMED)
+        obstacles &= ~(unsigned)UNSERVED_IN_DOUBT;
+    return obstacles;
 }
 
 WRAP(stream_awaits_next_leader);

@@ -186,11 +186,16 @@ static bool end(ObjectRequest *request, ObjectResult result) {
     return true;
 }
 
+static bool is_not_done(const ObjectRequest *request) {
+    return request->status == OBJECT_NOT_DONE ||
+           (request->status == OBJECT_UNSUPPORTED && world.servers[request->via].has_lost_account);
+}
+
 /* It has changed nothing, and says nothing of the key. */
 static void note_refusal(ObjectRequest *request) {
     const ObjectStatus status = request->status;
 
-    if (status != OBJECT_NOT_DONE && status != OBJECT_FULL && status != OBJECT_CONFLICT &&
+    if (!is_not_done(request) && status != OBJECT_FULL && status != OBJECT_CONFLICT &&
         !(may_lack_bucket && (status == OBJECT_NO_BUCKET || status == OBJECT_NO_UPLOAD)))
         seed_fail("@%u ends with status %d", number_of(request), status);
     request->op->need = NEEDS_NOTHING;
@@ -633,7 +638,7 @@ static void on_version_read(void *cookie, ObjectResult result) {
     const bool may_be_gone = request->may_be_stale || request->key == PRUNED_KEY ||
                              (request->maker && request->maker->removal);
 
-    if (!end(request, result) || result.status == OBJECT_NOT_DONE || (is_gone && may_be_gone))
+    if (!end(request, result) || is_not_done(request) || (is_gone && may_be_gone))
         return;
     if (result.status != OBJECT_OK || request->bytes.len)
         seed_fail("@%u cannot read a version: status %d", number_of(request), result.status);

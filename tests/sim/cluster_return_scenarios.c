@@ -45,6 +45,86 @@ static void region_returns_before_its_link(void) {
     cluster_finish();
 }
 
+static void must_refuse_writes(unsigned via, uint64_t ms) {
+    world.servers[via].has_no_clients = false;
+    for (const uint64_t until_ms = world.now_ms + ms; world.now_ms < until_ms; world_run(RETRY_MS))
+        if (client_wait(client_publish(via, book)))
+            seed_fail("n%u acknowledges a publish while its stream must wait", via);
+}
+
+/* A parked replica leads when the reload comes. */
+static void returning_region_gets_its_account_by_a_reload(void) {
+    lay_out_any();
+    fail_over();
+    for (unsigned n = 0; regions_of(n) == EAST; n++)
+        world.servers[n].starts_without_account = true;
+    failover_restart(EAST);
+    world_run(START_MS);
+    for (unsigned n = 0; regions_of(n) == EAST; n++) {
+        world.servers[n].starts_without_account = false;
+        server_enable_account(n, true);
+    }
+    must_refuse_writes(IN_EAST, START_MS);
+    world.servers[IN_EAST].has_no_clients = true;
+    failover_return(EAST, NULL);
+    cluster_finish();
+}
+
+/* The two servers of the west could have taken the stream without the one of the south. */
+static void one_of_three_far_servers_confirms_nothing(void) {
+    lay_out("eewws", 2);
+    regions_cut(EAST, WEST);
+    failover_restart(EAST);
+    must_refuse_writes(IN_EAST, START_MS);
+    cluster_finish();
+}
+
+static bool is_confirmed(unsigned n) {
+    return world.servers[n].all[0]->jetstream->membership == MEMBERSHIP_CONFIRMED;
+}
+
+static bool east_is_confirmed_as(uint64_t replica) {
+    failover_hear_confirmation(IN_EAST, IN_WEST, replica);
+    world_run(RETRY_MS);
+    return is_confirmed(IN_EAST);
+}
+
+/* After a failover the same server has another replica of the meta group. */
+static void only_the_own_replica_is_confirmed(void) {
+    lay_out("eeeww", 2);
+    regions_cut_off(EAST);
+    failover_restart(EAST);
+    world_run(ELECTIONS_MS);
+    const uint64_t own =
+        journal_replica(catalog_group(world.servers[IN_EAST].all[0]->jetstream->catalog));
+    if (failover_confirms(IN_WEST, IN_EAST, own + 1) || east_is_confirmed_as(own + 1))
+        seed_fail("another replica is confirmed");
+    if (!failover_confirms(IN_WEST, IN_EAST, own) || !east_is_confirmed_as(own))
+        seed_fail("the own replica is not confirmed");
+    cluster_finish();
+}
+
+/* The other servers confirm A's region, and no meta leader repairs its catalog. */
+static void confirmed_region_has_a_damaged_catalog(void) {
+    lay_out("eeeww", 2);
+    do
+        a = watch_leader_of(book = create(1, NULL));
+    while (leads_catalog(a));
+    server_end(a, END_STOP);
+    fault_back_up(a);
+    fault_restore(a);
+    for (unsigned n = 0; n < world.count; n++)
+        if (n != a && leads_catalog(n)) {
+            link_sim_cut(a, n, true);
+            link_sim_cut(n, a, true);
+        }
+    server_start(a);
+    must_refuse_writes(a, START_MS);
+    if (!is_confirmed(a))
+        seed_fail("n%u is not confirmed", a);
+    cluster_finish();
+}
+
 static void region_returns_with_a_damaged_store(void) {
     lay_out("eeeww", 2);
     const unsigned victim = pick(3);
@@ -171,6 +251,10 @@ static void gets_show_own_puts_in_a_planned_failover(void) {
 
 const ClusterScenario cluster_return_scenarios[] = {
     SCENARIO(region_returns_before_its_link),
+    SCENARIO(returning_region_gets_its_account_by_a_reload),
+    SCENARIO(one_of_three_far_servers_confirms_nothing),
+    SCENARIO(only_the_own_replica_is_confirmed),
+    SCENARIO(confirmed_region_has_a_damaged_catalog),
     SCENARIO(region_returns_with_a_damaged_store),
     SCENARIO(damaged_read_replica_is_not_promoted_over_a_whole_one),
     SCENARIO(region_without_the_others_writes_after_a_minute),

@@ -26,6 +26,7 @@ enum {
     STEPS = 200,
     OBJECT_SEEDS_ONE_IN = 4,
     HEALING_SEEDS_ONE_IN = 9,
+    ACCOUNT_SEEDS_ONE_IN = 11,
     REGIONS_SEEDS_ONE_IN = 4, /* of those in which no majority is lost */
     SETTLE_MS = 10 * 1000,
     REPAIR_MS = 60 * 1000,
@@ -52,6 +53,7 @@ static const Theme themes[] = {
     {.has_rescue = true},
 };
 
+static uint64_t seed_now;
 static Theme theme;
 static unsigned fault_kinds; /* a bit each */
 static bool is_rescuing, has_ambushes;
@@ -265,6 +267,8 @@ static void step(void) {
     Book *book = any_book();
     if (theme.has_wrong_clock && pick(20) == 0)
         set_wrong_clock();
+    if (seed_now % ACCOUNT_SEEDS_ONE_IN == 0 && pick(20) == 0)
+        fault_take_account(n);
     if (regions_are_used() && pick(25) == 0)
         regions_do_anything(theme.has_moves ? book : NULL);
     if (has_healing && pick(12) == 0)
@@ -452,8 +456,6 @@ static void spread_servers(void) {
     for (unsigned n = pick(2) ? 0 : pick(3), end = pick(2) ? n + 1 : SERVERS_MAX; n < end; n++)
         fault_move_away(n, round_trips_ms[pick(3)]);
 }
-
-static uint64_t seed_now;
 
 static void choose_world(void) {
     world.has_large_payloads = has_objects || pick(6) == 0;

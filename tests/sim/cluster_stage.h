@@ -37,7 +37,9 @@ static inline void publish(unsigned via, Book *to, unsigned count) {
 /* A server with a damaged catalog refuses publishes to single, whose only replica it has. They
  * stand for what it writes by itself, such as expiries. */
 static inline void grow_damaged_log(unsigned n, Book *single, unsigned count) {
-    stream_doubt(server_stream(n, single->name), false);
+    Stream *stream = server_stream(n, single->name);
+    stream->predates_start = false;
+    stream_update_serving(stream);
     world.servers[n].due = UINT32_MAX;
     world_run(RETRY_MS);
     publish(n, single, count);

@@ -249,9 +249,7 @@ static void stale_copy_meets_a_reload(void) {
     world.servers[a].starts_without_account = pick(2);
     fault_isolate(a);
     server_start(a);
-    world.servers[a].enabled[0] = true;
-    jetstream_on_accounts(world.servers[a].all);
-    world.servers[a].due = UINT32_MAX;
+    server_enable_account(a, true);
     use_stale_copy(FAILOVER_MS);
     cluster_finish();
 }

@@ -176,8 +176,23 @@ static void watch_replica(unsigned n, const Replica *replica) {
         agree(FLOORS_AT, group->id, last->applied, 0, digest_consumers(stream, digest_floor));
 }
 
+/* It fails if somebody has changed a fact, and has not called stream_update_serving. */
+static void watch_obstacles(unsigned n, const JetStream *js) {
+    uint64_t group;
+    void *value;
+
+    for (size_t at = 0; map64_next(&js->streams, &at, &group, &value);) {
+        const Stream *stream = value;
+        if (stream->is_started && stream_is_served(stream) != (stream_obstacles(stream) == 0))
+            seed_fail("group %" PRIu64 " on n%u %s with the obstacles %#x", group, n,
+                      stream_is_served(stream) ? "serves" : "does not serve",
+                      stream_obstacles(stream));
+    }
+}
+
 void watch_worker(unsigned n, Worker *worker) {
     healing_watch(n, worker);
+    watch_obstacles(n, worker->jetstream);
     LIST_FOR_EACH(link, &worker->journal->replicas) {
         const Replica *replica = CONTAINER_OF(link, Replica, link);
         if (replica_is_incomplete(replica) && !world.servers[n].is_failed)

@@ -4,7 +4,8 @@
 #include "cluster_ledger.h"
 
 /* After each turn: one leader a term; one entry for an index and term; replicas that have applied
- * the same index have the same state; a new leader has all that was confirmed. */
+ * the same index have the same state; a new leader has all that was confirmed; a started stream
+ * serves unless it has an obstacle. */
 void watch_worker(unsigned n, Worker *worker);
 
 /* A majority is lost: its entries and states may be replaced by others. */

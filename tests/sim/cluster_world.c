@@ -68,7 +68,7 @@ static void on_unheard(Port *port, Slice subject, Slice reply) {
 
 static void set_options(SimServer *server) {
     static JetStreamAccountLimits limits[ACCOUNTS] = {{-1, -1, -1, -1, -1, -1, -1, false, true}};
-    server->enabled[0] = !server->starts_without_account;
+    server->enabled[0] = !server->starts_without_account && !server->has_lost_account;
     server->options = (JetStreamOptions){
         .is_enabled = true,
         .is_stepped = true,
@@ -212,6 +212,15 @@ void server_checkpoint(unsigned n) {
     server->checkpoint = (CheckpointAsk){
         .store = server->store, .home = server->all[server->all[0]->count], .done = on_checkpoint};
     journal_store_checkpoint(&server->checkpoint);
+}
+
+void server_enable_account(unsigned n, bool is_enabled) {
+    SimServer *server = &world.servers[n];
+    machine_enter(n);
+    seed_tell("n%u reloads %s the account\n", n, is_enabled ? "with" : "without");
+    server->enabled[0] = is_enabled;
+    jetstream_on_accounts(server->all);
+    server->due = UINT32_MAX;
 }
 
 Port *server_enter(unsigned n) {

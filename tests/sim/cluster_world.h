@@ -14,7 +14,8 @@ typedef struct SimServer {
     bool are_jobs_stalled; /* the log goes on, but no read, checkpoint or other file ends */
     uint64_t disk_ms;      /* a write takes so long; 0: a few rounds */
     bool starts_without_account;
-    bool has_no_clients; /* their requests go nowhere */
+    bool has_lost_account; /* the same by a fault, until it is healed */
+    bool has_no_clients;   /* their requests go nowhere */
     unsigned starts;
     Worker **all;
     LogPosition last_block_at;
@@ -75,6 +76,8 @@ typedef enum ServerEnd { END_KILL, END_POWER_CUT, END_STOP } ServerEnd;
 /* Harmless when it is down. */
 void server_end(unsigned n, ServerEnd how);
 void server_checkpoint(unsigned n);
+/* A reload gives the clients' account JetStream on that server, which is up, or takes it away. */
+void server_enable_account(unsigned n, bool is_enabled);
 /* For a direct call into server n, which is running: the port of its clients. */
 Port *server_enter(unsigned n);
 /* A client of server n publishes; what comes for "r.<n>.>" goes to clients_on_message. */

@@ -70,6 +70,15 @@ typedef enum Membership {
     MEMBERSHIP_REMOVED,
 } Membership;
 
+/* How far a start has come with the confirmation of its catalog (catalog/meta/start_wait.h). */
+typedef enum StartPhase {
+    START_OVER,
+    START_WAITING,  /* unreplicated streams do not serve, and requests wait */
+    START_NO_CLOCK, /* the same; the catalog is confirmed, but no other server's clock is heard */
+    START_DAMAGED,  /* they do not serve until the catalog is repaired, and requests fail */
+    START_UNCONFIRMED, /* the streams have waited in vain, and serve; no meta leader has come */
+} StartPhase;
+
 struct JetStream {
     Worker *home;
     const JetStreamOptions *options;
@@ -88,6 +97,7 @@ struct JetStream {
     AtomicCount shared_id;     /* likewise: of the meta group, from SHARED_NAME_LEVEL on; else 0 */
     AtomicCount has_new_archive; /* of worker 0, for all to set (health/archive_watch.h) */
     Membership membership;
+    StartPhase start_phase;
     bool is_starting; /* no meta leader has confirmed its catalog; for seconds at most */
     bool
         awaits_clock; /* until another server's is heard, the time of unreplicated streams stands */

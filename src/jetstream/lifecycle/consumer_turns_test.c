@@ -598,10 +598,17 @@ static void the_stream_the_time_and_the_server_may_end_between_the_statuses(void
         world_step(1); /* and JetStream closes */
 }
 
+/* Only for that stream: the API stays, and later streams serve. */
+static void set_enabled(Stream *stream, bool is_enabled) {
+    world.enabled[0] = is_enabled;
+    stream_update_serving(stream);
+    world.enabled[0] = true;
+}
+
 static void pulls_hear_in_steps_that_jetstream_is_switched_off(void **state) {
     for (unsigned consumers = 1; consumers <= 3000; consumers *= 3000) {
         wait_in_each(consumers, MESSAGES / consumers, roomy, "");
-        stream_serve(world_find_stream("S"), false);
+        set_enabled(world_find_stream("S"), false);
         assert_in_range(world.got_count - world.got_seen, 0, MOST_PER_TURN);
         (void)step_and_watch(count_got, NULL);
         expect_statuses("409 Server Shutdown", MESSAGES);
@@ -615,14 +622,14 @@ static void a_stream_that_is_switched_off_may_return_or_end_between_the_statuses
         wait_in_each(1, MESSAGES, roomy, "");
         Stream *stream = world_find_stream("S");
         world_tell("s.key", "", "x");
-        stream_serve(stream, false);
+        set_enabled(stream, false);
         while (stream->state.last_seq == 0 || world.got_count == world.got_seen)
             world_step(1);
         const unsigned left = (unsigned)count_waiting();
         assert_true(left > 0);
         expect_statuses("409 Server Shutdown", MESSAGES - left);
         if (way == 0)
-            stream_serve(stream, true);
+            set_enabled(stream, true);
         else if (way == 1)
             jetstream_end_pulls(world.all[0]);
         else if (way == 2)

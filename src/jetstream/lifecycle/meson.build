@@ -3,6 +3,7 @@
 jetstream_sources += files(
   'read_replica_view.c',
   'restored_stream.c',
+  'serve_obstacles.c',
   'stream.c',
   'stream_apply.c',
   'stream_assignment.c',
@@ -27,4 +28,9 @@ world_tests += files(
   'stream_space_test.c',
   'subscription_steps_test.c',
   'turns_test.c',
+)
+test(
+  'serve_obstacles_test',
+  executable('serve_obstacles_test', 'serve_obstacles_test.c', 'serve_obstacles.c', dependencies: [base_dep, cmocka]),
+  suite: 'unit',
 )

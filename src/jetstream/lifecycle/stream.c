@@ -178,10 +178,9 @@ void stream_start(Stream *stream) {
     hosting_on_lead(stream);
     sources_start(stream);
     mirror_direct_configure(stream);
-    if (stream->group.offline) {
+    if (stream->group.offline)
         stream_offline_log(stream);
-        stream_serve(stream, false);
-    }
+    stream_update_serving(stream);
 }
 
 void stream_stop(Stream *stream) {
@@ -200,13 +199,36 @@ void stream_stop(Stream *stream) {
     hosting_on_lead_end(stream, served);
     consumer_set_hand_over(served);
     txn_state_stop(stream);
-    stream->is_unserved = stream->is_in_doubt = false;
+    stream->is_unserved = false;
 }
 
-void stream_serve(Stream *stream, bool is_served) {
+static StreamGroupState group_state(const Stream *stream) {
+    if (!stream->group.replica)
+        return STREAM_WITHOUT_GROUP;
+    return stream->assigned && stream->assigned->is_founding ? STREAM_FOUNDING_GROUP
+                                                             : STREAM_IN_GROUP;
+}
+
+unsigned stream_obstacles(const Stream *stream) {
+    const JetStream *js = stream->js;
+    const bool *is_enabled = js->options->account_is_enabled;
+    const Assignment *assignment = stream->assigned ? &stream->assigned->assignment : NULL;
+
+    return serve_obstacles(&(ServeFacts){
+        .membership = js->membership,
+        .start_phase = js->start_phase,
+        .is_account_enabled = !is_enabled || is_enabled[account_index(stream->account)],
+        .group = group_state(stream),
+        .is_offline = stream->group.offline != OFFLINE_NONE,
+        .is_leaving = stream->is_leaving,
+        .predates_start = stream->predates_start,
+        .has_other_founder = stream_is_outdated(stream),
+        .has_read_replicas = assignment && assignment_voters(assignment) < assignment->count});
+}
+
+static void set_served(Stream *stream, bool is_served) {
     ASSERT_HOME(&stream->group);
 
-    is_served &= !stream->is_leaving && !stream->is_in_doubt && !stream->group.offline;
     if (!stream->is_started || stream->is_unserved == !is_served)
         return;
     stream->is_unserved = !is_served;
@@ -226,9 +248,16 @@ void stream_serve(Stream *stream, bool is_served) {
     consumer_set_serve(stream->serving, is_served);
 }
 
-void stream_doubt(Stream *stream, bool is_in_doubt) {
-    stream->is_in_doubt = is_in_doubt || stream_may_have_failed_over(stream);
-    stream_serve(stream, stream->js->options->account_is_enabled[account_index(stream->account)]);
+void stream_update_serving(Stream *stream) {
+    set_served(stream, stream_obstacles(stream) == 0);
+}
+
+void streams_update_serving(JetStream *js) {
+    uint64_t group;
+    void *stream;
+
+    for (size_t at = 0; map64_next(&js->streams, &at, &group, &stream);)
+        stream_update_serving(stream);
 }
 
 void stream_on_account(Stream *stream) {
@@ -269,14 +298,14 @@ void stream_change_account(Stream *stream, Account *account) {
     const bool is_enabled = stream->js->options->account_is_enabled[account_index(account)];
 
     stream_orphan_subscriptions(stream, true);
-    stream_serve(stream, false);
+    set_served(stream, false); /* in the account that it leaves */
     snapshot_end_all(stream, LIT("500 stream was transferred"));
     hosting_release(stream);
     set_account(stream, account);
     consumer_set_on_account(stream->serving);
     if (is_enabled && stream->is_started)
         stream_subscribe_in_steps(stream);
-    stream_serve(stream, is_enabled);
+    stream_update_serving(stream);
 }
 
 bool stream_may_unpark(const Stream *stream) {
@@ -294,10 +323,8 @@ void stream_unpark(Stream *stream, Account *account) {
     if (leads)
         stream_stop(stream);
     set_account(stream, account);
-    if (leads) {
+    if (leads)
         stream_start(stream);
-        stream_serve(stream, true);
-    }
 }
 
 void stream_delete(Stream *stream) {
@@ -329,7 +356,7 @@ void stream_retire(Stream *stream) {
     if (stream->is_started && stream->is_replicated)
         stream_stop(stream);
     hosting_end(stream);
-    stream_serve(stream, false);
+    stream_update_serving(stream);
     stream_orphan_subscriptions(stream, true); /* a successor has some too */
     stream_parts_abandon(stream);
     txn_state_stop(stream);

@@ -1,6 +1,7 @@
 /* Stream: made, changed and described. How it is read: message/stream_read.h. */
 #pragma once
 
+#include "jetstream/lifecycle/serve_obstacles.h"
 #include "jetstream/stream/stream_propose.h"
 #include "jetstream/stream/stream_state_info.h"
 
@@ -17,12 +18,13 @@ void stream_start(Stream *stream);
  * tells waiting pulls and watchers; requests that wait for an entry get no answer. GroupOps.refused
  * returns the entries in flight, before this or later. */
 void stream_stop(Stream *stream);
-/* JetStream of its account is switched off: the stream stays and ages, but nothing comes in or goes
- * out. Or on again. Harmless when that is so already, and before stream_start. */
-void stream_serve(Stream *stream, bool is_served);
-/* Of a started stream without a replica, which the cluster may have deleted, moved or scaled. While
- * it is in doubt it takes no messages, delivers none, and answers no request. */
-void stream_doubt(Stream *stream, bool is_in_doubt);
+/* A set of ServeObstacle, by the facts of this moment. In any state. */
+unsigned stream_obstacles(const Stream *stream);
+/* Whoever changes one of the ServeFacts calls this: a started stream then serves if it has no
+ * obstacle, and else does not. Harmless when that is so already, and before stream_start. */
+void stream_update_serving(Stream *stream);
+/* The same for all streams of a worker. */
+void streams_update_serving(JetStream *js);
 /* The account's limits, or its usage table, have changed. */
 void stream_on_account(Stream *stream);
 /* A stream that is parked in the system account goes to its own. It may not while it is hidden, or

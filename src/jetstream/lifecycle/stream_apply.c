@@ -559,12 +559,9 @@ static void tell_lead(Stream *stream) {
 }
 
 static void begin_lead(Stream *stream) {
-    const bool *is_enabled = stream->js->options->account_is_enabled;
     handoff_before_lead(stream);
     stream_subscribe_in_steps(stream);
     stream_start(stream);
-    stream->is_in_doubt |= stream_may_have_failed_over(stream);
-    stream_serve(stream, !is_enabled || is_enabled[account_index(stream->account)]);
     handoff_after_lead(stream);
     tell_lead(stream);
 }
@@ -591,7 +588,8 @@ static bool may_lead_alone(const JournalGroup *group) {
     const ClusterClock *clock = stream->js->clock;
 
     return !cluster_clock_is_awaited(clock) ||
-           (!cluster_clock_has_had_link(clock) && !stream_may_have_failed_over(stream));
+           (!cluster_clock_has_had_link(clock) &&
+            !(stream_obstacles(stream) & UNSERVED_MAY_HAVE_FAILED_OVER));
 }
 
 static void on_leader(JournalGroup *group) {

@@ -86,20 +86,11 @@ bool stream_is_outdated(const Stream *stream) {
     return assigned && !(assignment_marks(&assigned->assignment, assigned->own) & MARK_SEED);
 }
 
-bool stream_may_have_failed_over(const Stream *stream) {
-    const Assignment *assignment = stream->assigned ? &stream->assigned->assignment : NULL;
-
-    return stream->js->membership == MEMBERSHIP_REJOINING ||
-           (stream->js->membership == MEMBERSHIP_UNCONFIRMED && stream->group.replica &&
-            assignment && assignment_voters(assignment) < assignment->count);
-}
-
 /* No probe comes for an outdated copy, as the change is over. So a timer tries again. */
 static void found(Stream *stream) {
     Worker *home = stream->js->home;
 
     if (stream_is_outdated(stream)) {
-        stream_doubt(stream, true);
         txn_state_stop(stream); /* no outcome comes to this copy, and the pause must drain */
         timer_set(home, &stream->assigned->found_timer, home->now_ns + FOUND_AGAIN_NS);
     } else if (stream->group.offline) {
@@ -127,8 +118,7 @@ bool stream_end_founding(Stream *stream, bool leads) {
     stream->assigned->is_founding = false;
     if (!leads)
         stream_stop(stream);
-    else if (stream->is_in_doubt)
-        stream_doubt(stream, false);
+    stream_update_serving(stream);
     if (leads)
         txn_state_start(stream);
     journal_resume(stream->js->journal, &stream->group);
@@ -178,6 +168,7 @@ void stream_assignment_tick(Stream *stream) {
 
     if (!assigned)
         return;
+    stream_update_serving(stream);
     unsigned marks = assignment_marks(&assigned->assignment, assigned->own);
     if (!stream->group.replica) {
         if (stream->is_started)

@@ -57,6 +57,4 @@ bool stream_accepts(const JournalGroup *group, uint64_t from);
 /* Of a started stream without a replica: its group was founded long ago, and this copy is from the
  * time before. */
 bool stream_is_outdated(const Stream *stream);
-/* By the Membership of its server. Its leader is then in doubt. */
-bool stream_may_have_failed_over(const Stream *stream);
 void stream_assignment_free(Stream *stream);

@@ -98,7 +98,7 @@ void stream_stop_unreadable(Stream *stream) {
         stream_move_leave(stream);
     journal_stop_unreadable(stream->js->journal, &stream->group);
     stream_offline_log(stream);
-    stream_serve(stream, false);
+    stream_update_serving(stream);
     hosting_release(stream);
     object_states_stop(stream);
     piece_sweep_done(stream);
@@ -113,7 +113,7 @@ static void go_online(Stream *stream) {
                 "account=%.*s stream=%.*s next=\"older values may be current again; check them\"",
                 SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)));
     journal_end_offline(js->journal, &stream->group);
-    stream_serve(stream, js->options->account_is_enabled[account_index(stream->account)]);
+    stream_update_serving(stream);
     stream_assignment_tick(stream);
     end_acceptance(stream, WAIT_READY);
 }

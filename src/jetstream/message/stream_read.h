@@ -51,8 +51,8 @@ struct Stream {
     /* NULL, or: the clock was ahead by more than CLOCK_STEP_NS_MIN, and went back. */
     void (*on_clock_back)(Stream *stream, int64_t now_ns);
     bool is_started;      /* it has subscribed; not in recovery, nor when it goes */
-    bool is_unserved;     /* it is in doubt, or its account has no JetStream (stream_serve) */
-    bool is_in_doubt;     /* the stream may have gone on without this copy (stream_doubt) */
+    bool is_unserved;     /* it is started, and has an obstacle (stream_update_serving) */
+    bool predates_start;  /* a cluster member has found it in its store, without a replica */
     bool is_leaving;      /* this replica is deleted, and the stream lives on elsewhere */
     bool is_hidden;       /* being restored: not started, in no directory, nobody sees it */
     bool is_surplus;      /* its account is charged for the replica that this one replaces */

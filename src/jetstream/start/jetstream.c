@@ -317,7 +317,7 @@ static void serve_if_enabled(Stream *stream) {
         stream_orphan_subscriptions(stream, false);
     else if (stream->is_unserved)
         stream_subscribe_in_steps(stream);
-    stream_serve(stream, is_enabled);
+    stream_update_serving(stream);
 }
 
 void jetstream_on_accounts(Worker **all) {

@@ -38,33 +38,23 @@ static void stop_stream(Stream *stream) {
 
     stream->is_leaving = true;
     journal_stop_replica(&stream->group, "the server was removed");
-    stream_serve(stream, false);
+    stream_update_serving(stream);
     if (!stream->group.replica && ref && ref->stream == stream)
         ref->stream = NULL;
-}
-
-/* Other doubts about an unreplicated stream (start_wait.h) outlast a confirmation. */
-static bool is_affected(const Stream *stream, bool is_about_rejoining) {
-    if (is_about_rejoining)
-        return stream->group.replica || !stream_is_outdated(stream);
-    return stream->group.replica && stream->assigned && !stream->assigned->is_founding;
 }
 
 static void on_mail(Worker *here, Mail *mail) {
     MembershipMail *news = CONTAINER_OF(mail, MembershipMail, mail);
     JetStream *js = here->jetstream;
-    const bool is_about_rejoining =
-        js->membership == MEMBERSHIP_REJOINING || news->next == MEMBERSHIP_REJOINING;
     uint64_t group;
-    void *value;
+    void *stream;
 
     js->membership = news->next;
-    for (size_t at = 0; map64_next(&js->streams, &at, &group, &value);) {
-        Stream *stream = value;
+    for (size_t at = 0; map64_next(&js->streams, &at, &group, &stream);) {
         if (js->membership == MEMBERSHIP_REMOVED)
             stop_stream(stream);
-        else if (stream->is_started && is_affected(stream, is_about_rejoining))
-            stream_doubt(stream, false); /* it adds the doubt of the new state */
+        else
+            stream_update_serving(stream);
     }
     mem_free(news);
 }
@@ -216,8 +206,10 @@ void membership_start(Catalog *catalog) {
         return;
     count_streams(catalog, wait);
     catalog->seat.membership = MEMBERSHIP_UNCONFIRMED;
-    for (unsigned i = 0; i < home->count; i++)
+    for (unsigned i = 0; i < home->count; i++) {
         home->all[i]->jetstream->membership = MEMBERSHIP_UNCONFIRMED;
+        streams_update_serving(home->all[i]->jetstream);
+    }
 }
 
 void membership_stop(Catalog *catalog) {

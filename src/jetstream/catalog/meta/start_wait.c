@@ -11,37 +11,28 @@
 /* Longer than an election takes. */
 #define START_WAIT_NS ((uint64_t)3 * NS_PER_S)
 
-typedef enum StartPhase {
-    START_WAITING,  /* unreplicated streams are in doubt, and requests wait */
-    START_NO_CLOCK, /* the same; the catalog is confirmed, but no other server's clock is heard */
-    START_DAMAGED,  /* the doubt lasts, and requests fail */
-    START_UNCONFIRMED, /* the streams have waited in vain, and serve; no meta leader has come */
-    START_OVER,
-} StartPhase;
-
 typedef struct StartWait {
     Catalog *catalog;
     StartPhase phase;
-    bool has_streams;  /* it has put some in doubt */
+    bool has_streams;  /* it has held some back */
     uint64_t until_ns; /* of START_WAITING; 0 before the first tick */
     JournalRead read;
 } StartWait;
 
-static void end_start(Worker *here, Mail *mail) {
-    JetStream *js = here->jetstream;
+typedef struct PhaseMail {
+    Mail mail;
+    StartPhase phase;
+} PhaseMail;
 
-    mem_free(mail);
-    if (!js)
-        return;
-    js->is_starting = false;
-    waits_end(&js->catalog_waits, WAIT_READY);
+static bool holds_streams(StartPhase phase) {
+    return phase == START_WAITING || phase == START_NO_CLOCK || phase == START_DAMAGED;
 }
 
 static void end_clock_wait(JetStream *js) {
     uint64_t group;
     void *value;
 
-    if (!js || !js->awaits_clock)
+    if (!js->awaits_clock)
         return;
     js->awaits_clock = false;
     for (size_t at = 0; map64_next(&js->streams, &at, &group, &value);) {
@@ -51,53 +42,45 @@ static void end_clock_wait(JetStream *js) {
     }
 }
 
-static void end_doubts(Worker *here, Mail *mail) {
+static void on_phase(Worker *here, Mail *mail) {
+    PhaseMail *news = CONTAINER_OF(mail, PhaseMail, mail);
+    const StartPhase phase = news->phase;
     JetStream *js = here->jetstream;
-    uint64_t group;
-    void *value;
 
-    end_clock_wait(js);
-    for (size_t at = 0; js && map64_next(&js->streams, &at, &group, &value);) {
-        Stream *stream = value;
-        if (stream->is_in_doubt && !stream_is_outdated(stream))
-            stream_doubt(stream, false);
-    }
-    end_start(here, mail);
+    mem_free(news);
+    if (!js)
+        return;
+    js->start_phase = phase;
+    if (!holds_streams(phase))
+        end_clock_wait(js);
+    streams_update_serving(js);
+    if (phase == START_NO_CLOCK)
+        return;
+    js->is_starting = false;
+    waits_end(&js->catalog_waits, WAIT_READY);
 }
 
-static void renew_doubts(Worker *here, Mail *mail) {
-    JetStream *js = here->jetstream;
-    uint64_t group;
-    void *value;
+static void set_phase(StartWait *wait, StartPhase phase) {
+    Worker *home = wait->catalog->js->home;
 
-    mem_free(mail);
-    for (size_t at = 0; js && map64_next(&js->streams, &at, &group, &value);) {
-        Stream *stream = value;
-        if (stream->is_started && !stream->is_replicated)
-            stream_doubt(stream, true);
-    }
-}
-
-static void run_on_workers(const Catalog *catalog, void (*run)(Worker *here, Mail *mail)) {
-    Worker *home = catalog->js->home;
-
+    if (phase == wait->phase)
+        return;
+    wait->phase = phase;
     for (unsigned i = 0; i < home->count; i++) {
-        Mail *mail = mem_zalloc(sizeof *mail);
-        mail->arrive = run;
-        worker_post(home, home->all[i], mail);
+        PhaseMail *news = mem_alloc(sizeof *news);
+        *news = (PhaseMail){{.arrive = on_phase}, phase};
+        worker_post(home, home->all[i], &news->mail);
     }
     worker_fence(home);
 }
 
 static bool is_doubting(const StartWait *wait) {
-    return wait && (wait->phase == START_WAITING || wait->phase == START_NO_CLOCK ||
-                    wait->phase == START_DAMAGED);
+    return wait && holds_streams(wait->phase);
 }
 
 static void serve_streams(StartWait *wait, StartPhase phase) {
     list_remove(&wait->read.link);
-    wait->phase = phase;
-    run_on_workers(wait->catalog, end_doubts);
+    set_phase(wait, phase);
 }
 
 static void serve_if_clock_is_known(StartWait *wait) {
@@ -105,7 +88,7 @@ static void serve_if_clock_is_known(StartWait *wait) {
 
     if (wait->has_streams && jetstream_is_clustered(js) && cluster_clock_is_awaited(js->clock) &&
         js->home->now_ns < wait->until_ns)
-        wait->phase = START_NO_CLOCK;
+        set_phase(wait, START_NO_CLOCK);
     else
         serve_streams(wait, START_OVER);
 }
@@ -119,8 +102,7 @@ static void doubt_until_healed(StartWait *wait) {
         LOG_WARNING(
             "JetStream serves no stream with one replica until the catalog is repaired:", "%s",
             "the store may have forgotten that they were moved or scaled. Start the other servers");
-    run_on_workers(wait->catalog, wait->phase == START_WAITING ? end_start : renew_doubts);
-    wait->phase = START_DAMAGED;
+    set_phase(wait, START_DAMAGED);
 }
 
 static bool has_lost_creation(const Catalog *catalog) {
@@ -156,11 +138,12 @@ void start_wait_tick(Catalog *catalog) {
 }
 
 void start_wait_hold(Catalog *catalog, Stream *stream) {
-    if (!is_doubting(catalog->start_wait) || stream->is_replicated ||
-        !catalog->js->options->links || (!catalog->group.replica && !has_lost_creation(catalog)))
+    if (!catalog->start_wait || stream->is_replicated || !catalog->js->options->links ||
+        (!catalog->group.replica && !has_lost_creation(catalog)))
         return;
-    stream_doubt(stream, true);
-    catalog->start_wait->has_streams = true;
+    stream->predates_start = true;
+    stream_update_serving(stream);
+    catalog->start_wait->has_streams |= is_doubting(catalog->start_wait);
 }
 
 bool start_wait_holds_streams(const Catalog *catalog) {
@@ -174,7 +157,7 @@ void start_wait_note_meta_leader(Catalog *catalog) {
         list_remove(&wait->read.link);
         journal_confirm(catalog->js->journal, &catalog->group, &wait->read);
     } else if (wait) {
-        wait->phase = START_OVER;
+        set_phase(wait, START_OVER);
     }
 }
 
@@ -186,8 +169,10 @@ void start_wait_new(Catalog *catalog) {
 
     *wait = (StartWait){.catalog = catalog, .phase = START_WAITING, .read.ready = on_confirmed};
     link_init(&wait->read.link);
-    for (unsigned i = 0; i < home->count; i++)
+    for (unsigned i = 0; i < home->count; i++) {
         home->all[i]->jetstream->is_starting = true;
+        home->all[i]->jetstream->start_phase = START_WAITING;
+    }
     for (size_t at = 0; map_next(&catalog->assets, &at, &key, &value);) {
         Stream *stream = catalog_stream_of(catalog, ((const Asset *)value)->group);
         if (stream && stream->is_started)

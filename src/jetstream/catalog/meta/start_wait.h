@@ -5,7 +5,9 @@
  * for it wait as long, and so do those for streams that the server does not know
  * (jetstream_awaits_catalog). A damaged catalog may also have forgotten that the stream was scaled
  * or moved, so then the doubt lasts until the catalog is healed. It returns if a peer reveals the
- * damage after the wait. On the catalog's worker. */
+ * damage after the wait.
+ *
+ * On the catalog's worker. All workers have the phase in JetStream.start_phase. */
 #pragma once
 
 #include "jetstream/catalog/catalog_private.h"

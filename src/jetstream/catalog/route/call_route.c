@@ -92,7 +92,8 @@ static void run_without_stream(ApiCall *call) {
 }
 
 static ApiError doubt_error(const Stream *stream) {
-    if (stream->js->membership == MEMBERSHIP_UNCONFIRMED && stream_may_have_failed_over(stream))
+    if (stream->js->membership == MEMBERSHIP_UNCONFIRMED &&
+        stream_obstacles(stream) & UNSERVED_MAY_HAVE_FAILED_OVER)
         return membership_error();
     return api_error(JSClusterNotAvailErr);
 }

@@ -23,7 +23,7 @@ static bool is_whole(const StreamRef *ref) {
     if (stream->group.offline || stream->group.fill_index || journal_is_reapplying(&stream->group))
         return false;
     /* The leader that it follows may have been replaced by one in another region. */
-    if (stream_may_have_failed_over(stream) && !stream_is_read_replica(stream))
+    if (stream_obstacles(stream) & UNSERVED_MAY_HAVE_FAILED_OVER && !stream_is_read_replica(stream))
         return false;
     if (ref->remote && journal_leader(&stream->group))
         return true;
@@ -39,10 +39,15 @@ static bool is_leaving(const Stream *stream) {
            assignment_marks(&assigned->assignment, assigned->own) & MARK_LEAVING;
 }
 
+/* Of a started stream. */
+static inline bool is_in_doubt(const Stream *stream) {
+    return stream->is_unserved && stream_obstacles(stream) & UNSERVED_IN_DOUBT;
+}
+
 static inline bool is_current(const StreamRef *ref) {
     const Stream *stream = ref->stream;
 
-    if (stream->group.offline || (stream->is_started ? stream->is_in_doubt : !is_whole(ref)))
+    if (stream->group.offline || (stream->is_started ? is_in_doubt(stream) : !is_whole(ref)))
         return false;
     if (stream->unled_ns && !stream->is_started && stream_awaits_next_leader(stream))
         return false;
@@ -79,7 +84,7 @@ static Route route_to_leader(const JetStream *js, const StreamRef *ref, RouteNee
         return ROUTE_OTHER_WORKER;
     if (!leads)
         return stream || jetstream_is_clustered(js) ? ROUTE_LEADER_CHANGED : ROUTE_NO_STREAM;
-    if (stream->is_in_doubt)
+    if (is_in_doubt(stream))
         return ROUTE_AWAIT_CATALOG;
     return stream->group.offline ? ROUTE_OFFLINE : ROUTE_HERE;
 }

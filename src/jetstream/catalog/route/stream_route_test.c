@@ -29,6 +29,7 @@ enum {
     HAS_EXPIRED = 1 << 15,
     CUT_OFF_READ_REPLICA = 1 << 16,
     HANDOVER = 1 << 17,
+    NO_ACCOUNT = 1 << 18,
 };
 static unsigned facts;
 
@@ -59,8 +60,9 @@ bool stream_has_expired(Stream *stream) {
 bool stream_is_cut_off_read_replica(const Stream *stream) {
     return facts & CUT_OFF_READ_REPLICA;
 }
-bool stream_may_have_failed_over(const Stream *stream) {
-    return facts & UNCONFIRMED;
+unsigned stream_obstacles(const Stream *stream) {
+    return (facts & UNCONFIRMED ? UNSERVED_MAY_HAVE_FAILED_OVER : 0) |
+           (facts & NO_ACCOUNT ? UNSERVED_NO_ACCOUNT : 0);
 }
 bool stream_awaits_next_leader(const Stream *stream) {
     return facts & HANDOVER;
@@ -79,7 +81,7 @@ static Route route_for(RouteNeed need) {
                      .js = &js,
                      .unled_ns = facts & LEADERLESS,
                      .is_started = facts & LEADS,
-                     .is_in_doubt = facts & UNCONFIRMED};
+                     .is_unserved = facts & LEADS && facts & (UNCONFIRMED | NO_ACCOUNT)};
     const uint32_t group = facts & ELSEWHERE ? 1 : 2;
     const StreamRef ref = {.group = group,
                            .home = all[facts & REMOTE ? 0 : group % 2],
@@ -104,6 +106,7 @@ static void only_who_knows_answers(void **state) {
         {0, {changed, changed, changed}},
         {LEADS, {here, here, here}},
         {LEADS | UNCONFIRMED, {catalog, catalog, catalog}},
+        {LEADS | NO_ACCOUNT, {here, here, here}},
         {LEADS | LEADERLESS, {wait, here, here}},
         {ELSEWHERE, {worker, worker, worker}},
         {ELSEWHERE | REMOTE, {server, server, worker}},
