@@ -29,6 +29,7 @@ journal_sources = files(
   'maintenance/index_watch.c',
   'maintenance/scrubber.c',
   'raft/catch_up.c',
+  'raft/known_peer.c',
   'raft/replica.c',
   'raft/replica_apply.c',
   'raft/replica_bulk.c',
@@ -76,6 +77,7 @@ journal_tests = [
   'space_budget_test',
   'maintenance/scrubber_test',
   'raft/catch_up_test',
+  'raft/known_peer_test',
   'raft/replica_tail_test',
 ]
 if has_clusters

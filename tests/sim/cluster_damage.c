@@ -10,12 +10,17 @@
 #include "file_damage.h"
 #include "journal/journal_private.h"
 #include "journal/maintenance/scrubber.h"
+#include "journal/raft/witness_private.h"
 #include "machine_sim.h"
 #include "store/format/block.h"
 
 /* ---- who has failed ---- */
 
+static bool is_loss_new[SERVERS_MAX]; /* the server has not started since */
+static bool may_warn;                 /* some server has a reason to warn its peers */
+
 void damage_note_loss(unsigned n) {
+    is_loss_new[n] = true;
     world.has_damage = world.servers[n].is_failed = true;
 }
 
@@ -55,7 +60,26 @@ static bool concerns_failed_server(const char *facts) {
     return false;
 }
 
+/* A store that comes back with a missed peer cannot tell whether its loss is older than that. */
+void damage_on_start(unsigned n) {
+    const Witness *witness = world.servers[n].store->witness;
+
+    for (size_t i = 0; is_loss_new[n] && i < witness->peers.len; i++)
+        may_warn |= witness->peers.at[i].earlier_miss != 0;
+    is_loss_new[n] = false;
+}
+
+void damage_check_warning(uint32_t group) {
+    if (!may_warn)
+        seed_fail("n%u stops its replica of group %u for a warning, though nobody has voted with "
+                  "lost data",
+                  machine_entered(), group);
+}
+
 void damage_on_log_line(const char *event, const char *facts) {
+    may_warn |= (world.servers[machine_entered()].is_failed &&
+                 strstr(event, "start continues without an answer")) ||
+                strstr(event, "continue without the write that this server dropped");
     world.has_dropped_block |= strstr(event, "unfinished last write dropped") != NULL;
     world.has_failed_log |= strstr(event, "log failed") != NULL;
     world.has_reported_archive |= strstr(event, "replica was archived") != NULL;

@@ -3,6 +3,8 @@
  * find a replica incomplete, or differ from the others. */
 #pragma once
 
+#include <stdint.h>
+
 /* The store of server n has lost data. */
 void damage_note_loss(unsigned n);
 /* Its files are corrupt, which any later start may be the first to find. */
@@ -10,6 +12,11 @@ void damage_note_corruption(unsigned n);
 /* The cluster is settled: compares the replicas of failed servers with the ledger. They have caught
  * up then. */
 void damage_check_repairs(void);
+/* Server n has opened its store. */
+void damage_on_start(unsigned n);
+/* A replica is stopped after a warning. Fails the seed unless a server that had lost data has gone
+ * on without a peer. */
+void damage_check_warning(uint32_t group);
 /* Of the machine whose turn it is. */
 void damage_on_log_line(const char *event, const char *facts);
 

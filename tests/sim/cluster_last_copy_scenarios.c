@@ -34,13 +34,19 @@ static void witness_crashes_before_its_file_is_written(void) {
     cluster_finish();
 }
 
-static void store_outgrows_its_loss_and_restarts(void) {
+/* Returns a stream whose only replica is on B. */
+static Book *begin_with_a_single_on_b(void) {
     Book *single;
     begin(3);
     do
         single = cluster_make_book(BOOK_LOG, 1);
     while (watch_leader_of(single) != b);
     watch_until_settled(SETTLE_MS);
+    return single;
+}
+
+static void store_outgrows_its_loss_and_restarts(void) {
+    Book *single = begin_with_a_single_on_b();
     write_behind_c();
     world_run(FAILOVER_MS);
     server_end(a, END_STOP);
@@ -73,6 +79,101 @@ static void snapshot_from_a_start_warns_nobody(void) {
     if (witness_blind_voters(world.servers[a].store->witness))
         seed_fail("n%u is warned, though n%u has not voted without it", a, b);
     cluster_finish();
+}
+
+/* B learns of its loss from C before it could go on without A. It writes, and restarts, but never
+ * votes. A warning would make A give up its intact replica as soon as that needs a snapshot. */
+static void damaged_store_restarts_without_a_vote(void) {
+    Book *single = begin_with_a_single_on_b();
+    world_run(FAILOVER_MS);
+    fault_back_up(b);
+    publish(a, book, 6);
+    world_run(FAILOVER_MS);
+    server_end(a, END_STOP);
+    server_end(b, END_KILL);
+    fault_roll_back(b);
+    server_start(b);
+    must_notice_loss();
+    world_run(ELECTIONS_MS);
+    grow_damaged_log(b, single, 3);
+    restart(b, END_STOP);
+    world_run(FAILOVER_MS);
+    server_start(a);
+    watch_until_settled(SETTLE_MS);
+    const uint64_t replica = journal_replica(&server_stream(a, book->name)->group);
+    server_end(a, END_STOP);
+    fault_back_up(a);
+    fault_restore(a);
+    server_start(a);
+    watch_until_settled(SETTLE_MS);
+    if (journal_replica(&server_stream(a, book->name)->group) != replica)
+        seed_fail("n%u has given up its replica", a);
+    cluster_finish();
+}
+
+static bool is_waiting(unsigned n) {
+    return witness_is_waiting(world.servers[n].store->witness);
+}
+
+static Book *single_on_b; /* a group of one, which elects and writes without the others */
+
+/* B is rolled back and starts without A, which alone knows that. */
+static void begin_blind_run(void) {
+    single_on_b = begin_with_a_single_on_b();
+    for (unsigned replicas = 2; replicas > 0; replicas--) {
+        must(client_scale(b, single_on_b, replicas), "a scaling");
+        watch_until_settled(SETTLE_MS);
+    }
+    world_run(FAILOVER_MS);
+    write_behind_c();
+    world_run(FAILOVER_MS);
+    server_end(a, END_STOP);
+    server_end(b, END_KILL);
+    fault_roll_back(b);
+    server_start(b);
+}
+
+/* C stays down meanwhile, so that nobody goes on without the messages. */
+static void must_warn_a_after_a_restart(void) {
+    restart(b, END_POWER_CUT);
+    server_start(a);
+    world_run(ELECTIONS_MS);
+    if (!witness_blind_voters(world.servers[a].store->witness))
+        seed_fail("n%u is not warned", a);
+}
+
+static void blind_voter_restarts(void) {
+    begin_blind_run();
+    world.servers[b].are_jobs_stalled = true;
+    world_run(SETTLE_MS);
+    if (!is_waiting(b))
+        seed_fail("n%u votes before it has saved whom it has missed", b);
+    world.servers[b].are_jobs_stalled = false;
+    while (is_waiting(b))
+        world_step(1);
+    must_warn_a_after_a_restart();
+}
+
+/* Its file does not say whom it has missed, but its log has grown. */
+static void blind_voter_is_upgraded(void) {
+    begin_blind_run();
+    world_run(ELECTIONS_MS);
+    publish(b, single_on_b, 1);
+    world.reads_older_witness = true;
+    must_warn_a_after_a_restart();
+}
+
+/* The log takes what the file cannot, with the vote of a stream that has only this replica. */
+static void blind_voter_cannot_write_its_file(void) {
+    begin_blind_run();
+    machine_enter(b);
+    disk_sim_freeze("WITNESS");
+    world_run(ELECTIONS_MS);
+    publish_within(b, single_on_b, SETTLE_MS);
+    server_end(b, END_POWER_CUT);
+    machine_enter(b);
+    disk_sim_freeze(NULL);
+    must_warn_a_after_a_restart();
 }
 
 /* A server without a replica warns C, which then needs a snapshot. */
@@ -463,6 +564,10 @@ const ClusterScenario cluster_last_copy_scenarios[] = {
     SCENARIO(witness_crashes_before_its_file_is_written),
     SCENARIO(store_outgrows_its_loss_and_restarts),
     SCENARIO(snapshot_from_a_start_warns_nobody),
+    SCENARIO(damaged_store_restarts_without_a_vote),
+    SCENARIO(blind_voter_restarts),
+    SCENARIO(blind_voter_is_upgraded),
+    SCENARIO(blind_voter_cannot_write_its_file),
     SCENARIO(warning_spares_the_streams_of_other_servers),
     SCENARIO(unsynced_server_loses_power_beside_a_late_one),
     SCENARIO(unsynced_server_restarts_without_loss),

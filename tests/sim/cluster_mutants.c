@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cluster/pulses.h"
+#include "cluster_damage.h"
 #include "cluster_retention.h"
 #include "cluster_transfers.h"
 #include "cluster_world.h"
@@ -48,6 +49,9 @@ const ClusterMutant cluster_mutants[CLUSTER_MUTATIONS] = {
     [CAUGHT_UP_AT_A_HEARTBEAT] = {"vote freely as soon as a leader is heard",
                                   "second_election_precedes_the_catch_up"},
     [WARN_NO_PEER] = {"give a dropped block up and tell no peer", "majority_fails"},
+    [GUESS_MISSED_PEERS] = {"take each written block for a vote",
+                            "damaged_store_restarts_without_a_vote"},
+    [FORGET_MISSED_PEERS] = {"forget a missed peer at a restart", "blind_voter_restarts"},
     [TRUST_OWN_CLOCK] = {"go by the server's own clock"},
     [TRUST_LATE_READINGS] = {"believe a clock that is read late", "paused_server_keeps_the_time"},
     [EXPIRE_EARLY] = {"expire messages early on all replicas"},
@@ -218,6 +222,14 @@ Status mutant_witness_load(Witness *witness, const Record *note) {
     return cluster_mutation == WITNESS_FORGETS ? OK : real_witness_load(witness, note);
 }
 
+/* As if the peers had been heard last in the first run. */
+static void forget_misses(WitnessFile *file) {
+    for (size_t i = 0; file->runs.len && i < file->peers.len; i++)
+        if (file->peers.at[i].heard_in & PEER_MISSED)
+            file->peers.at[i].heard_in = file->runs.at[0].id;
+    file->lacks_misses = world.reads_older_witness && cluster_mutation != FORGET_MISSED_PEERS;
+}
+
 WRAP(witness_file_read);
 Status mutant_witness_file_read(const char *dir, WitnessFile *out_file) {
     Status status = real_witness_file_read(dir, out_file);
@@ -225,6 +237,10 @@ Status mutant_witness_file_read(const char *dir, WitnessFile *out_file) {
         out_file->is_copy = false;
     if (status == OK && cluster_mutation == WITNESS_FORGETS)
         vec_clear(&out_file->peers);
+    if (status == OK && cluster_mutation == GUESS_MISSED_PEERS)
+        out_file->lacks_misses = true;
+    if (status == OK && (cluster_mutation == FORGET_MISSED_PEERS || world.reads_older_witness))
+        forget_misses(out_file);
     return status;
 }
 
@@ -380,7 +396,14 @@ void mutant_journal_note_commit(JournalGroup *group, uint64_t index) {
         real_journal_note_commit(group, index);
 }
 
-/* ---- no mutations: what cluster_retention.c has to see ---- */
+/* ---- no mutations: what cluster_damage.c and cluster_retention.c have to see ---- */
+
+WRAP(replica_diverged);
+void mutant_replica_diverged(Replica *replica, const char *why) {
+    if (replica_doubts_leader(replica))
+        damage_check_warning(replica->group->id);
+    real_replica_diverged(replica, why);
+}
 
 WRAP(retained_on_removed);
 void mutant_retained_on_removed(Stream *stream, uint64_t seq, uint64_t first_of_subject,

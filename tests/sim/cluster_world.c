@@ -133,6 +133,7 @@ void server_start(unsigned n) {
     }
     if (status != OK)
         seed_fail("the store of n%u does not open: %s", n, status_text(status));
+    damage_on_start(n);
     bool is_crowded = pick(2); /* a few streams then behave as thousands do */
     for (unsigned i = 0; is_crowded && i < workers; i++) {
         all[i]->journal->ticks.window = 1;

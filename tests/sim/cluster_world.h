@@ -54,6 +54,7 @@ typedef struct World {
     bool repeats_payloads;    /* some publishes have the payload of an earlier one */
     uint64_t garbled_replica; /* gets another payload in its next publish, with a good checksum */
     bool has_garbled;
+    bool reads_older_witness;         /* starts find WITNESS as release 0.4 would have left it */
     uint64_t clocks_unheard_until_ms; /* till then no server gets the reading of another's clock */
     bool has_damage;                  /* a store has lost what was durable, so repairs take time */
     bool has_dropped_block, has_reported_archive, has_failed_log; /* by the log of any server */

@@ -41,8 +41,10 @@ bool replica_check_recovery(Replica *replica) {
     const bool is_waiting = witness_is_waiting(witness_of(replica));
 
     witness_check(replica->journal); /* second: whoever ends the wait has set the damage before */
-    if (!is_waiting && replica->state == STATE_RECOVERING)
+    if (!is_waiting && replica->state == STATE_RECOVERING) {
+        witness_log_misses(replica->journal);
         replica_set_state(replica, STATE_CATCHING_UP);
+    }
     return !is_waiting;
 }
 

@@ -6,15 +6,10 @@
  *   server has forgotten something if that run ended with a lower block than a peer remembers.
  *   After a start its replicas ignore the others until each peer that is up has spoken.
  *
- * MESSAGE_WITNESS precedes votes and the other messages of a turn.
- *   of the sender:    request: its run, random for each start | commit: the block that it started
- *                     with, or 0 when a peer has shown it a loss | index: its last block |
- *                     is_forced: it had forgotten and has recovered | term: 1 while it waits
- *                     for its peers
- *   of the receiver:  asker, hint: run and last block, as the sender remembers them | is_rejected:
- *                     the sender has not heard from it yet, and wants an answer | commit_term: 1 if
- *                     the sender has voted without hearing from it | index_term: 1 if it has
- *                     gone on without it, and without a block that was dropped or rolled back */
+ * A start that goes on without a peer's word saves that first. If that peer shows a loss later, it
+ * is warned that the votes since then may have dropped what it has.
+ *
+ * MESSAGE_WITNESS (known_peer.h) precedes votes and the other messages of a turn. */
 #include "base/mem.h"
 #include "io/clock.h"
 #include "journal/raft/witness_private.h"
@@ -84,7 +79,8 @@ void witness_start(JournalStore *store, bool has_damage) {
     if (store->journals[0].wire)
         witness_begin_run(witness);
     atomic_count_set(&witness->has_forgotten, has_damage);
-    atomic_count_set(&witness->is_waiting, !has_damage && witness_catalog(witness));
+    witness->wait_phase = !has_damage && witness_catalog(witness) ? WAIT_ASKING : WAIT_OVER;
+    atomic_count_set(&witness->is_waiting, witness->wait_phase != WAIT_OVER);
     for (unsigned i = 0; i < store->all[0]->count; i++)
         store->journals[i].fills.has_forgotten = has_damage; /* replicas_check has marked them */
 }
@@ -164,20 +160,22 @@ ConsensusMessage witness_message(const Replica *replica, uint64_t to) {
     const JournalStore *store = replica->journal->store;
     Witness *witness = store->witness;
     const KnownPeer peer = known_of(witness, to);
-    return (ConsensusMessage){
-        .type = (ConsensusMessageType)MESSAGE_WITNESS,
-        .from = replica->id,
-        .to = to,
-        .request = witness->run,
-        .commit = atomic_count_observe(&witness->is_accused) ? 0 : witness->start_block,
-        .commit_term = peer.was_missed,
-        .term = witness_is_waiting(witness),
-        .index_term = peer.warning_ms != 0,
-        .index = log_last_block(store->log),
-        .is_forced = has_recovered(witness),
-        .asker = peer.last.run,
-        .hint = peer.last.block,
-        .is_rejected = peer.contact == PEER_UNHEARD};
+    ConsensusMessage message = witness_message_write(&(WitnessMessage){
+        .run = witness->run,
+        .start_block = atomic_count_observe(&witness->is_accused) ? 0 : witness->start_block,
+        .last_block = log_last_block(store->log),
+        .has_recovered = has_recovered(witness),
+        .is_waiting = witness_is_waiting(witness),
+        .known_run = peer.last.run,
+        .known_block = peer.last.block,
+        .is_unheard = peer.contact == PEER_UNHEARD,
+        .was_missed = peer.was_missed,
+        .is_warned = peer.warning_ms != 0});
+
+    message.type = (ConsensusMessageType)MESSAGE_WITNESS;
+    message.from = replica->id;
+    message.to = to;
+    return message;
 }
 
 uint64_t witness_blind_voters(const Witness *witness) {
@@ -188,74 +186,32 @@ bool witness_is_blind_voter(Witness *witness, uint64_t member) {
     return known_of(witness, member).blind_run != 0;
 }
 
-/* A new run counts only when its server has heard what is remembered of the old one. A sender that
- * has lost blocks may restart before its own disk says so. So it counts as behind in each run,
- * until it has recovered. */
-static void follow_run(Witness *witness, KnownPeer *peer, const ConsensusMessage *message) {
-    PeerBlock *last = &peer->last;
-    bool is_new_run = last->run != message->request;
-    bool has_lost = is_new_run && message->commit < last->block;
-    bool is_blind = (has_lost && message->commit_term) || message->index_term;
-
-    if (is_blind && peer->blind_run != message->request) {
-        peer->blind_run = message->request;
-        (void)atomic_count_add(&witness->blind_voters, 1);
-    }
-    if (has_lost && !message->is_forced) {
-        last->block = NEVER_REACHED;
-    } else if (is_new_run ? !message->is_rejected : message->index > last->block) {
-        last->run = message->request;
-        last->block = message->index;
-    }
-}
-
-/* The last block that the store has of an earlier run. A run that the file lacks ended before the
- * first one that it has, unless it was rolled back. */
-static uint64_t end_of_run(const Witness *witness, uint64_t run) {
-    const OwnRuns *runs = &witness->runs;
-    for (size_t i = 1; i < runs->len; i++)
-        if (runs->at[i - 1].id == run)
-            return runs->at[i].start_block;
-    return run & RUN_UNSAVED || runs->len == 0 ? witness->start_block : runs->at[0].start_block;
-}
-
-/* In a later run than that, and before this one. A vote takes a block. */
-static bool may_have_voted_after(const Witness *witness, uint64_t run) {
-    return witness->previous_run && run != witness->previous_run &&
-           (run & RUN_UNSAVED || end_of_run(witness, run) != witness->start_block);
-}
-
 /* True: this is the sender's first message in this run. */
-static bool remember(Journal *journal, const ConsensusMessage *message) {
+static bool remember(Journal *journal, uint64_t from, const WitnessMessage *message) {
     Witness *witness = journal->store->witness;
     lock_take(&witness->lock);
-    KnownPeer *peer = witness_peer(witness, message->from >> 32);
-    const KnownPeer before = *peer;
-    const bool is_first = before.contact == PEER_UNHEARD;
-    follow_run(witness, peer, message);
-    if (is_first && peer->last.heard_in)
-        peer->was_missed |= may_have_voted_after(witness, peer->last.heard_in);
-    /* The peer sees the loss itself only until this store has recovered from it. */
-    if (is_first && peer->was_missed && atomic_count_observe(&witness->is_accused))
+    KnownPeer *peer = witness_peer(witness, from >> 32);
+    const PeerNews news =
+        known_peer_hear(peer, message, witness->run, atomic_count_observe(&witness->is_accused));
+    if (news.is_blind_voter)
+        (void)atomic_count_add(&witness->blind_voters, 1);
+    if (news.needs_warning)
         peer->warning_ms = DROPPED_BLOCK_WAIT_MS;
-    peer->contact = message->term ? PEER_RECOVERING : PEER_READY;
-    peer->has_answered |= !message->is_rejected;
-    peer->last.heard_in = witness->run;
-    if (is_first || peer->last.run != before.last.run || peer->last.block != before.last.block) {
-        peer->last.version++;
+    if (news.is_changed) {
         witness->is_unsaved = true;
         witness_log_soon(journal, &peer->last);
     }
-    if (message->is_forced && peer->last.run != before.last.run)
+    if (news.has_recovered)
         (void)atomic_count_add(&witness->recovered_peers, 1);
     lock_give(&witness->lock);
-    return is_first;
+    return news.is_first;
 }
 
-static void check_own_block(const Replica *replica, const ConsensusMessage *message) {
+static void check_own_block(const Replica *replica, uint64_t from, const WitnessMessage *message) {
     Witness *witness = replica->journal->store->witness;
-    if (message->asker == witness->run || (message->hint <= witness->start_block &&
-                                           message->hint <= end_of_run(witness, message->asker)))
+    if (message->known_run == witness->run ||
+        (message->known_block <= witness->start_block &&
+         message->known_block <= witness_end_of_run(witness, message->known_run)))
         return;
     /* A restore has reported its loss. The checkpoint makes each worker call witness_check. */
     if (!witness->backup_ns && atomic_count_raise(&witness->is_rolled_back, true))
@@ -264,7 +220,7 @@ static void check_own_block(const Replica *replica, const ConsensusMessage *mess
         return;
     LOG_AT(replica_damage_level(replica, LOG_ERROR),
            "the store is older than another server remembers it", "dir=%s server=%.*s",
-           witness->store->dir, SLICE_ARG(replica_peer_name(replica, message->from)));
+           witness->store->dir, SLICE_ARG(replica_peer_name(replica, from)));
     witness_set_catalog_damaged(witness, true);
     atomic_count_publish(&witness->is_accused, true);
     atomic_count_publish(&witness->has_forgotten, true);
@@ -272,8 +228,10 @@ static void check_own_block(const Replica *replica, const ConsensusMessage *mess
 }
 
 void witness_on_message(Replica *replica, const ConsensusMessage *message) {
-    check_own_block(replica, message); /* before the peer counts as heard */
-    if (remember(replica->journal, message) || message->is_rejected)
+    const WitnessMessage heard = witness_message_parse(message);
+
+    check_own_block(replica, message->from, &heard); /* before the peer counts as heard */
+    if (remember(replica->journal, message->from, &heard) || heard.is_unheard)
         replica_send_aside(replica, MESSAGE_WITNESS, (ConsensusMessage){.to = message->from}, NULL);
 }
 
@@ -295,16 +253,60 @@ static bool must_wait(Witness *witness, unsigned away, unsigned silent) {
            (away && witness->waited_ms < (away <= down ? DOWN_WAIT_MS : PEER_WAIT_MS));
 }
 
-static void end_wait(Witness *witness, unsigned unheard) {
-    bool votes = !atomic_count_observe(&witness->has_forgotten);
+static void set_heard_in(Witness *witness, KnownPeer *peer, uint64_t heard_in) {
+    peer->last.heard_in = heard_in;
+    peer->last.version++;
+    witness->is_unsaved = true;
+}
+
+/* The replicas vote from now on, unless a peer has shown a loss meanwhile. */
+static void end_wait(Witness *witness) {
+    const bool votes = !atomic_count_observe(&witness->has_forgotten);
+    const bool has_marked = witness->wait_phase == WAIT_MISSES_SAVING;
+
+    ASSERT(has_marked ? !witness->is_saving : witness->wait_phase == WAIT_ASKING);
+    lock_take(&witness->lock);
+    for (size_t i = 0; has_marked && i < witness->peers.len; i++) {
+        KnownPeer *peer = &witness->peers.at[i];
+        if (peer->contact != PEER_UNHEARD)
+            continue;
+        if (votes)
+            peer->was_missed = true;
+        else if (!peer->earlier_miss)
+            set_heard_in(witness, peer, witness->run & ~(uint64_t)PEER_MISSED);
+        else
+            set_heard_in(witness, peer, peer->earlier_miss);
+    }
+    lock_give(&witness->lock);
+    /* A full volume must not keep the server from the elections and purges that free it. */
+    atomic_count_publish(&witness->has_unsaved_misses, has_marked && witness->status != OK);
+    witness->wait_phase = WAIT_OVER;
+    atomic_count_publish(&witness->is_waiting, false);
+}
+
+static void stop_asking(Witness *witness, unsigned unheard) {
+    const bool votes = !atomic_count_observe(&witness->has_forgotten);
+
     if (votes && unheard)
         LOG_INFO("start continues without an answer from all peers", "missing=%u waited_ms=%u",
                  unheard, witness->waited_ms);
     lock_take(&witness->lock);
-    for (size_t i = 0; i < witness->peers.len; i++)
-        witness->peers.at[i].was_missed |= votes && witness->peers.at[i].contact == PEER_UNHEARD;
+    for (size_t i = 0; votes && i < witness->peers.len; i++) {
+        if (witness->peers.at[i].contact != PEER_UNHEARD)
+            continue;
+        set_heard_in(witness, &witness->peers.at[i], witness->run | PEER_MISSED);
+        witness->wait_phase = WAIT_MISSES_UNSAVED;
+    }
     lock_give(&witness->lock);
-    atomic_count_publish(&witness->is_waiting, false);
+    if (witness->wait_phase == WAIT_ASKING)
+        end_wait(witness);
+}
+
+static void save_misses(Witness *witness, Journal *journal) {
+    if (witness->wait_phase == WAIT_MISSES_UNSAVED)
+        witness_save(witness, journal);
+    if (witness->wait_phase == WAIT_MISSES_SAVING && !witness->is_saving)
+        end_wait(witness);
 }
 
 static void ask_peers(Witness *witness, Replica *catalog) {
@@ -322,7 +324,7 @@ static void ask_peers(Witness *witness, Replica *catalog) {
     vec_done(&members);
     if (!unheard || witness->waited_ms >= CONNECTING_WAIT_MS ||
         !must_wait(witness, away, unheard - away))
-        end_wait(witness, unheard);
+        stop_asking(witness, unheard);
     witness->waited_ms += ASK_MS;
     witness->connected_ms += ASK_MS;
 }
@@ -331,10 +333,11 @@ static void on_timer(Timer *timer) {
     Witness *witness = CONTAINER_OF(timer, Witness, timer);
     Journal *journal = &witness->store->journals[0];
     Replica *catalog = witness_catalog(witness);
-    if (catalog && witness_is_waiting(witness))
+    if (catalog && witness->wait_phase == WAIT_ASKING)
         ask_peers(witness, catalog);
-    else if (catalog)
+    else if (catalog && witness->wait_phase == WAIT_OVER)
         tick_dropped_block(witness, catalog);
+    save_misses(witness, journal);
     if (!witness_is_waiting(witness))
         witness_save(witness, journal);
     timer_set(journal->home, timer,
@@ -381,6 +384,7 @@ void witness_end_turn(Journal *journal) {
     Witness *witness = journal->store->witness;
     if (journal != journal->store->journals)
         return;
+    save_misses(witness, journal);
     save_loss(witness, journal);
     end_loss(witness, journal);
     save_recovered_peers(witness, journal);

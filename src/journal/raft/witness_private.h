@@ -2,40 +2,34 @@
 #pragma once
 
 #include "io/lock.h"
+#include "journal/raft/known_peer.h"
 #include "journal/raft/replica_private.h"
 
 /* In the id of a run that the file may lack. */
 enum { RUN_UNSAVED = 1 };
 
-typedef enum PeerContact {
-    PEER_UNHEARD,
-    PEER_RECOVERING, /* it waits for its own peers */
-    PEER_READY,
-} PeerContact;
-
-typedef struct KnownPeer {
-    PeerBlock last;
-    /* For so much more time in contact, it is told that a lost block was given up without it. */
-    unsigned warning_ms;
-    /* In this run. */
-    PeerContact contact;
-    bool has_answered;  /* it has heard from this server too */
-    bool was_missed;    /* this server has voted without its word, in this run or the last */
-    uint64_t blind_run; /* its last run that counts in Witness.blind_voters */
-} KnownPeer;
+/* A start that gives up on a peer saves that before its replicas vote. */
+typedef enum WaitPhase {
+    WAIT_OVER,
+    WAIT_ASKING,
+    WAIT_MISSES_UNSAVED, /* the unheard peers have PEER_MISSED */
+    WAIT_MISSES_SAVING,  /* and so has Witness.file */
+} WaitPhase;
 
 struct Witness {
     JournalStore *store;
     /* As the start has found them. */
     bool is_copy;
+    bool lacks_misses;  /* WitnessFile.lacks_misses */
     uint64_t lost_boot; /* WitnessFile.unsynced_boot, if that was an earlier boot; else 0 */
     int64_t backup_ns;
-    uint64_t run, start_block, previous_run;
+    uint64_t run, start_block;
     OwnRuns runs; /* the earlier ones, and this one */
 
     AtomicCount has_forgotten, is_catalog_damaged, is_waiting, is_restoring;
-    AtomicCount is_accused;     /* a peer remembers more than the store has */
-    AtomicCount is_rolled_back; /* the same, also if it was known to be a copy or damaged */
+    AtomicCount is_accused;         /* a peer remembers more than the store has */
+    AtomicCount is_rolled_back;     /* the same, also if it was known to be a copy or damaged */
+    AtomicCount has_unsaved_misses; /* the file could not be written, so the log takes them */
     AtomicCount blind_voters;
     AtomicCount recovered_peers; /* whose loss the file may still have */
     /* This start or an earlier one has, and the block is neither made up for nor given up. */
@@ -47,6 +41,7 @@ struct Witness {
 
     /* The first worker's own. */
     Timer timer;
+    WaitPhase wait_phase;
     unsigned waited_ms, connected_ms; /* since the start; since the last handshake */
     uint64_t unsynced_boot;           /* of this run */
     bool is_loss_known;               /* to the next start as well */
@@ -75,6 +70,8 @@ void witness_give_up_block(const Replica *replica);
 /* NULL: the server is no member of a cluster. */
 Replica *witness_catalog(const Witness *witness);
 
+/* The last block that the store has of an earlier run. */
+uint64_t witness_end_of_run(const Witness *witness, uint64_t run);
 /* Names this run, and saves it before a peer can hear of it. Blocks. */
 void witness_begin_run(Witness *witness);
 /* After the log has stopped. Blocks. */
@@ -83,3 +80,6 @@ void witness_end_run(Witness *witness);
 void witness_save(Witness *witness, Journal *journal);
 /* The next records of this worker's replicas take peer along into the log. */
 void witness_log_soon(Journal *journal, const PeerBlock *peer);
+/* A replica of this worker is about to vote. If the file lacks the peers that the start has missed,
+ * its first record takes them along. */
+void witness_log_misses(Journal *journal);

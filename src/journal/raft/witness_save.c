@@ -42,7 +42,7 @@ bool witness_find_copy(Witness *witness) {
     atomic_count_set(&witness->has_dropped_block, file.has_dropped_block);
     for (size_t i = file.runs.len >= RUNS_MAX; i < file.runs.len; i++)
         vec_push(&witness->runs, file.runs.at[i]);
-    witness->previous_run = file.runs.len ? file.runs.at[file.runs.len - 1].id : 0;
+    witness->lacks_misses = file.lacks_misses;
     witness->is_copy = file.is_copy;
     witness->lost_boot = file.unsynced_boot == disk_boot_id() ? 0 : file.unsynced_boot;
     witness->is_damage_unsaved = witness->is_copy || witness->lost_boot;
@@ -86,6 +86,18 @@ void witness_log_soon(Journal *journal, const PeerBlock *peer) {
         vec_push(heard, *peer);
 }
 
+void witness_log_misses(Journal *journal) {
+    Witness *witness = journal->store->witness;
+
+    if (!atomic_count_observe(&witness->has_unsaved_misses))
+        return;
+    lock_take(&witness->lock);
+    for (size_t i = 0; i < witness->peers.len; i++)
+        if (witness->peers.at[i].last.heard_in & PEER_MISSED)
+            witness_log_soon(journal, &witness->peers.at[i].last);
+    lock_give(&witness->lock);
+}
+
 Record witness_note(const Journal *journal) {
     const PeerBlocks *heard = &journal->fills.heard;
     return (Record){.type = RECORD_REPLICA,
@@ -122,6 +134,8 @@ static bool prepare_file(Witness *witness) {
     file->unsynced_boot = witness->is_damage_unsaved && witness->lost_boot ? witness->lost_boot
                                                                            : witness->unsynced_boot;
     witness->has_file = true;
+    if (witness->wait_phase == WAIT_MISSES_UNSAVED)
+        witness->wait_phase = WAIT_MISSES_SAVING;
     return is_unsaved || file->is_copy != before.is_copy || file->runs.len != before.runs.len ||
            file->unsynced_boot != before.unsynced_boot ||
            file->has_dropped_block != before.has_dropped_block ||
@@ -152,12 +166,47 @@ void witness_save(Witness *witness, Journal *journal) {
     offload_submit(witness->store->offload, &witness->job);
 }
 
+/* A run that the file lacks ended before the first one that it has, unless it was rolled back. */
+uint64_t witness_end_of_run(const Witness *witness, uint64_t run) {
+    const OwnRuns *runs = &witness->runs;
+    for (size_t i = 1; i < runs->len; i++)
+        if (runs->at[i - 1].id == run)
+            return runs->at[i].start_block;
+    return run & RUN_UNSAVED || runs->len == 0 ? witness->start_block : runs->at[0].start_block;
+}
+
+/* An earlier release did not record whom it has missed. So any block that was written after the
+ * last run that heard a peer counts as a vote without it. */
+static void assume_misses(Witness *witness) {
+    const OwnRuns *runs = &witness->runs;
+
+    for (size_t i = 0; runs->len > 1 && i < witness->peers.len; i++) {
+        PeerBlock *last = &witness->peers.at[i].last;
+        if (!last->heard_in || last->heard_in == runs->at[runs->len - 2].id ||
+            (!(last->heard_in & PEER_MISSED) &&
+             witness_end_of_run(witness, last->heard_in) == witness->start_block))
+            continue;
+        last->heard_in = PEER_MISSED; /* in an unknown run */
+        last->version++;
+    }
+}
+
+static void take_misses(Witness *witness) {
+    if (witness->lacks_misses)
+        assume_misses(witness);
+    for (size_t i = 0; i < witness->peers.len; i++) {
+        KnownPeer *peer = &witness->peers.at[i];
+        peer->earlier_miss = peer->last.heard_in & PEER_MISSED ? peer->last.heard_in : 0;
+    }
+}
+
 void witness_begin_run(Witness *witness) {
     JournalStore *store = witness->store;
 
     witness->run = rand_u64(&store->all[0]->rand) & ~(uint64_t)RUN_UNSAVED;
     witness->unsynced_boot = store->syncs_always ? 0 : disk_boot_id();
     vec_push(&witness->runs, ((OwnRun){witness->run, witness->start_block}));
+    take_misses(witness);
     if (witness_catalog(witness) && prepare_file(witness))
         write_file(&witness->job);
     if (witness->status != OK) {

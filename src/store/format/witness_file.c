@@ -10,6 +10,7 @@
 #include "store/format/path.h"
 
 enum { BIRTH_UNKNOWN = 0, BIRTH_OF_COPY = 1, HEAD_BYTES = 16, FILE_BYTES_MAX = 1024 * 1024 };
+enum { MISSES_VERSION = 3 };
 #define MAGIC     LIT("HWWITNS2")
 #define MAGIC_V1  LIT("HWWITNS1")
 #define IS_INODE  ((uint64_t)1 << 63)
@@ -57,12 +58,19 @@ static bool parse_body(Slice body, WitnessFile *file) {
     return peer_blocks_parse(body, sizeof(PeerBlock), &file->peers);
 }
 
-static void take_dropped_block(WitnessFile *file) {
+static uint64_t last_run(const WitnessFile *file) {
+    return file->runs.len ? file->runs.at[file->runs.len - 1].id : 0;
+}
+
+static void take_own_entry(WitnessFile *file) {
+    file->lacks_misses = true;
     for (size_t i = file->peers.len; i-- > 0;) {
         if (file->peers.at[i].server != NO_SERVER)
             continue;
         file->has_dropped_block = file->peers.at[i].run != 0;
         file->peers_to_warn = file->peers.at[i].block;
+        file->lacks_misses = file->peers.at[i].version < MISSES_VERSION ||
+                             file->peers.at[i].heard_in != last_run(file);
         vec_remove_ordered(&file->peers, i);
     }
 }
@@ -83,7 +91,7 @@ static Status parse(Slice bytes, const char *path, WitnessFile *out_file) {
         witness_file_done(&file);
         return ERR_CORRUPT;
     }
-    take_dropped_block(&file);
+    take_own_entry(&file);
     *out_file = file;
     return OK;
 }
@@ -110,10 +118,12 @@ static Status write_content(DiskFile *to, uint64_t birth, const WitnessFile *fil
         buf_append_bytes(&bytes, &file->runs.at[i], sizeof(OwnRun));
     for (size_t i = 0; i < file->peers.len; i++)
         buf_append_bytes(&bytes, &file->peers.at[i], sizeof(PeerBlock));
-    const PeerBlock dropped = {
-        .server = NO_SERVER, .run = file->has_dropped_block, .block = file->peers_to_warn};
-    if (dropped.run || dropped.block)
-        buf_append_bytes(&bytes, &dropped, sizeof dropped);
+    const PeerBlock own = {.server = NO_SERVER,
+                           .run = file->has_dropped_block,
+                           .block = file->peers_to_warn,
+                           .version = MISSES_VERSION,
+                           .heard_in = last_run(file)};
+    buf_append_bytes(&bytes, &own, sizeof own);
     uint64_t checksum = hash_checksum(bytes.ptr, bytes.len);
     buf_append_bytes(&bytes, &checksum, sizeof checksum);
     Status status = disk_write(to, &(struct iovec){bytes.ptr, bytes.len}, 1, 0);

@@ -15,6 +15,10 @@
  * A PeerBlock of server 2^64 - 1 has WitnessFile.has_dropped_block as its run, and peers_to_warn as
  * its block. Release 0.2 takes it for a peer that it never meets.
  *
+ * Version 3 has PEER_MISSED. It keeps the magic, so that earlier releases can take the store back:
+ * it always has that PeerBlock, with 3 as its version and the last run as its heard_in. A file
+ * that such a release has written since lacks one of the two.
+ *
  * "HWWITNS1" has the birth, and then the first three fields of each PeerBlock.
  *
  * All functions block. */
@@ -30,10 +34,13 @@
 typedef struct PeerBlock {
     uint64_t server, run, block;
     uint64_t version;  /* rises with each change: the file and the log may both have the peer */
-    uint64_t heard_in; /* the last run of this server that has heard from it */
+    uint64_t heard_in; /* the last run of this server that has heard from it, or missed it */
 } PeerBlock;
 typedef VEC(PeerBlock) PeerBlocks;
 enum { PEER_BLOCK_V1_BYTES = 24 };
+/* In heard_in: that run has begun to vote without hearing from the peer. Earlier releases set the
+ * bit for a run that they could not save, and then assume the same. */
+enum { PEER_MISSED = 1 };
 
 /* One start of this server. */
 typedef struct OwnRun {
@@ -43,6 +50,7 @@ typedef VEC(OwnRun) OwnRuns;
 
 typedef struct WitnessFile {
     bool is_copy;
+    bool lacks_misses;      /* as read: it is older than version 3 */
     uint64_t unsynced_boot; /* disk_boot_id while the log may have unsynced writes; else 0 */
     OwnRuns runs;           /* the oldest first */
     PeerBlocks peers;

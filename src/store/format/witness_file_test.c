@@ -55,6 +55,7 @@ static void peers_come_back_and_a_copy_shows(void **state) {
     assert_int_equal(read.unsynced_boot, 5);
     assert_true(read.has_dropped_block);
     assert_int_equal(read.peers_to_warn, 4);
+    assert_false(read.lacks_misses);
     witness_file_done(&read);
     witness_file_done(&written);
 
@@ -103,8 +104,35 @@ static void a_file_of_version_1_is_read_and_an_inode_number_shows_a_copy(void **
     }
 }
 
+/* Release 0.2 keeps the entry of version 3 as it is, and later ones write it anew or not at all. */
+static void a_file_that_an_earlier_release_wrote_last_lacks_the_misses(void **state) {
+    enum { HEAD_WORDS = 6, RUN = 44 };
+    static const struct {
+        size_t words;
+        uint64_t version, run;
+        bool lacks_misses;
+    } cases[] = {{0, 0, 0, true}, {5, 0, 0, true}, {5, 3, RUN - 2, true}, {5, 3, RUN, false}};
+
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        uint64_t words[] = {0, 0, 0, 1, RUN, 900, UINT64_MAX, 1, 0, cases[i].version, cases[i].run,
+                            0};
+        const size_t count = HEAD_WORDS + cases[i].words;
+        WitnessFile read;
+        memcpy(words, "HWWITNS2", sizeof *words);
+        words[count] = hash_checksum(words, count * sizeof *words);
+        assert_int_equal(
+            disk_write_file(path, slice_from(words, (count + 1) * sizeof *words), 0600), OK);
+        assert_int_equal(witness_file_read(dir, &read), OK);
+        assert_int_equal(read.lacks_misses, cases[i].lacks_misses);
+        assert_int_equal(read.peers.len, 0);
+        witness_file_done(&read);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_file_that_an_earlier_release_wrote_last_lacks_the_misses,
+                                        make_dir, remove_dir),
         cmocka_unit_test_setup_teardown(
             a_file_of_version_1_is_read_and_an_inode_number_shows_a_copy, make_dir, remove_dir),
         cmocka_unit_test_setup_teardown(peers_come_back_and_a_copy_shows, make_dir, remove_dir),
