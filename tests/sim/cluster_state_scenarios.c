@@ -3,6 +3,7 @@
 
 #include "cluster_stage.h"
 #include "jetstream/catalog/catalog_takeover.h"
+#include "jetstream/lifecycle/stream_assignment.h"
 
 enum { TEXT_BYTES = 128, FOLLOW_MS = 15 * 1000 };
 /* Less than the shortest election time-out. */
@@ -420,6 +421,35 @@ static void restored_stream_is_scaled_before_its_fill(void) {
     cluster_finish();
 }
 
+static const Assignment *assignment_on_a(void) {
+    static const Assignment none;
+    const Stream *stream = server_stream(a, book->name);
+    return stream->assigned ? &stream->assigned->assignment : &none;
+}
+
+/* A is a seed no more when it restarts, and is still the only voter. */
+static void restored_stream_restarts_before_its_fill(void) {
+    begin_restore("\"storage\":\"file\"", 3);
+    (void)restore_until_revealed();
+    for (uint64_t until_ms = world.now_ms + SETTLE_MS;
+         !assignment_on_a()->epoch || assignment_on_a()->marks[0] & MARK_SEED; world_step(1))
+        if (world.now_ms > until_ms)
+            seed_fail("the restored stream stays a seed");
+    book->created = YES;
+    for (unsigned i = 0; i < ledger.value_count; i++)
+        ledger_note_stored(&ledger.values[i], i + 1);
+    fault_isolate(a);
+    restart(a, (ServerEnd)pick(3));
+    world_run(SETTLE_MS);
+    if (client_wait(client_publish(a, book)))
+        seed_fail("a restored stream takes a message with one replica");
+    fault_heal_all();
+    watch_until_settled(SETTLE_MS);
+    if (assignment_on_a()->is_restored)
+        seed_fail("the stream keeps its mark");
+    cluster_finish();
+}
+
 static void finish_without_hidden_streams(void) {
     fault_heal_all();
     world_run(SETTLE_MS);
@@ -577,6 +607,7 @@ const ClusterScenario cluster_state_scenarios[] = {
     SCENARIO(restored_stream_loses_its_first_replica),
     SCENARIO(restored_memory_stream_is_killed_before_its_fill),
     SCENARIO(restored_stream_is_scaled_before_its_fill),
+    SCENARIO(restored_stream_restarts_before_its_fill),
     SCENARIO(restore_outlasts_meta_leaders),
     SCENARIO(restoring_server_is_cut_off),
     SCENARIO(restoring_follower_is_killed),

@@ -131,6 +131,17 @@ static void watch_entries(const Replica *replica, Seen *last) {
     last->term = replica->term;
 }
 
+/* A start could make a seed the only member again. A rolled-back catalog may still have the mark.
+ */
+static void watch_seed(unsigned n, const Stream *stream) {
+    const StreamAssignment *assigned = stream->assigned;
+
+    if (assigned && assigned->assignment.is_restored && !world.servers[n].is_failed &&
+        assignment_marks(&assigned->assignment, assigned->own) & MARK_SEED &&
+        stream->group.replica->members.len > 1)
+        seed_fail("the seed of group %u on n%u has added a member", stream->group.id, n);
+}
+
 static void watch_replica(unsigned n, const Replica *replica) {
     const JournalGroup *group = replica->group;
     SeenGroup *seen = seen_group(group->id);
@@ -139,8 +150,10 @@ static void watch_replica(unsigned n, const Replica *replica) {
     if (stream && ledger_is_outdated(stream))
         return;
     watch_entries(replica, last);
-    if (stream && replica->is_leading)
+    if (stream && replica->is_leading) {
         regions_check_votes(stream);
+        watch_seed(n, stream);
+    }
     if (replica->is_leading)
         agree(LEADER_OF_TERM, group->id, 0, replica->term, replica->id);
     if (replica->leads && replica->term != last->led_term) {

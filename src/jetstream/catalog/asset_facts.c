@@ -23,6 +23,7 @@ static const JsonField rows[] = {
     OPTIONAL(epoch, "epoch", JSON_UINT),
     OPTIONAL(change, "change", JSON_UINT),
     OPTIONAL(facts.assignment.since_ns, "since", JSON_INT),
+    OPTIONAL(facts.assignment.is_restored, "restored", JSON_BOOL),
     NUMBERS(origin, origin_count, "origin_servers"),
     OPTIONAL(facts.origin, "origin_config", JSON_RAW),
     OPTIONAL(evacuated, "evacuated", JSON_UINT),

@@ -153,6 +153,7 @@ void assignment_advance(Assignment *assignment, unsigned removed, bool is_done) 
     if (!is_done)
         return;
     assignment->change = CHANGE_NONE;
+    assignment->is_restored = false;
     assignment->origin_count = 0;
     assignment->since_ns = 0;
     for (size_t i = 0; i < kept; i++)
@@ -167,6 +168,7 @@ void assignment_seed(Assignment *assignment, uint64_t seed, unsigned followers, 
         else if (!(followers >> i & 1))
             assignment->marks[i] =
                 (assignment->marks[i] & (MARK_ABANDONED | MARK_READ)) | MARK_LEAVING | MARK_LOST;
+    assignment->is_restored = false; /* a rescued stream serves with one voter */
     assignment->rescue = RESCUE_SEEDED;
     assignment->rescue_epoch = assignment->epoch;
     assignment->rescue_term = term;

@@ -59,6 +59,7 @@ typedef struct Assignment {
     uint64_t replicas[ASSIGNED_MAX];
     uint8_t marks[ASSIGNED_MAX];
     uint8_t count, origin_count;
+    bool is_restored; /* and not on a majority yet (lifecycle/restored_stream.h); LIMITS_LEVEL */
     AssignmentChange change;
     RescuePhase rescue;
     uint32_t epoch;                       /* counts the changes */

@@ -43,6 +43,8 @@ static const char *check_transition(const Assignment *old, const Assignment *nex
 
     if (next->epoch != old->epoch + 1)
         return "the epoch is not the next one";
+    if (next->is_restored && !old->is_restored && assignment_is_replicated(old))
+        return "a stream that has a group is marked as restored";
     for (int i = 0; i < old->count; i++)
         if (position_of(next, old->replicas[i]) < 0 && !(old->marks[i] & MARK_LEAVING) &&
             !is_seeded)

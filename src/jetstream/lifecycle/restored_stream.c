@@ -12,22 +12,27 @@ static size_t count_voters(const Stream *stream) {
     return voters;
 }
 
-/* After a restart only the assignment tells. A stream that is scaled up, moved or rescued has a
+/* Below LIMITS_LEVEL no assignment has the mark. A stream that is scaled up, moved or rescued has a
  * seed too, and serves meanwhile; so does a restored one once that is done to it. */
-static bool looks_restored(const Stream *stream) {
+static bool looks_restored(const StreamAssignment *assigned) {
+    return assigned->assignment.change == CHANGE_REPLACE && !assigned->assignment.rescue_epoch &&
+           assignment_marks(&assigned->assignment, assigned->own) & MARK_SEED;
+}
+
+/* Of a stream that wants several replicas. */
+static bool is_restored(const Stream *stream) {
     const StreamAssignment *assigned = stream->assigned;
 
     if (!assigned)
         return !stream->is_replicated && jetstream_is_clustered(stream->js);
-    return assigned->assignment.change == CHANGE_REPLACE && !assigned->assignment.rescue_epoch &&
-           assignment_marks(&assigned->assignment, assigned->own) & MARK_SEED;
+    return assigned->assignment.is_restored || looks_restored(assigned);
 }
 
 void restored_stream_check(Stream *stream) {
     size_t wanted = (size_t)stream->config->num_replicas;
 
     stream->lacks_replicas = wanted > 1 && !stream->is_hidden &&
-                             (stream->is_new_restore || looks_restored(stream)) &&
+                             (stream->is_new_restore || is_restored(stream)) &&
                              count_voters(stream) <= wanted / 2;
     if (stream->lacks_replicas)
         return;

@@ -1,6 +1,6 @@
 /* A cluster restores a stream on one server, and adds its other replicas afterwards. Until a
- * majority of them votes, the stream takes no messages and its restore gets no answer. On the
- * stream's home. */
+ * majority of them votes, the stream takes no messages and its restore gets no answer.
+ * Assignment.is_restored keeps that over a restart or an election. On the stream's home. */
 #pragma once
 
 #include "jetstream/lifecycle/stream.h"

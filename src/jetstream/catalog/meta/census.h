@@ -21,6 +21,8 @@ typedef struct __attribute__((packed)) ReplicaReport {
 
     uint64_t last_seq; /* of the messages that it has applied; older releases send neither */
     int64_t last_time_ns;
+
+    uint8_t ends_restore; /* a leader's: a majority of the restored stream's replicas votes */
 } ReplicaReport;
 
 /* The last reports of the replicas that know no leader, by position. */

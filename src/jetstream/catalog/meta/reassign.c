@@ -7,16 +7,25 @@
 #include "jetstream/config/assignment_check.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 
+/* A restore leaves a stream without a group, whatever its config wants. Its first change records
+ * that, since the next assignments look like those of any other stream. */
+static bool begins_group_of_restored(const Catalog *catalog, const Asset *asset) {
+    return !assignment_is_replicated(&asset->assignment) && asset->config->num_replicas > 1 &&
+           jetstream_has_level(catalog->js, LIMITS_LEVEL);
+}
+
 void reassign_propose(Catalog *catalog, Asset *asset, const Assignment *next,
                       const StreamConfig *config, ApiCall *call) {
-    const AssetFacts facts = {.group = asset->group,
-                              .created_ns = asset->created_ns,
-                              .is_update = config != NULL,
-                              .assignment = *next};
+    AssetFacts facts = {.group = asset->group,
+                        .created_ns = asset->created_ns,
+                        .is_update = config != NULL,
+                        .assignment = *next};
     Proposal *proposal = catalog_new_proposal(catalog, call);
     Buf payload = {0};
 
-    ASSERT(assignment_check(&asset->assignment, next) == NULL);
+    if (next->rescue != RESCUE_SEEDED && begins_group_of_restored(catalog, asset))
+        facts.assignment.is_restored = true;
+    ASSERT(assignment_check(&asset->assignment, &facts.assignment) == NULL);
     proposal_reserve(proposal, config ? config : asset->config, asset->config);
     proposal->replica_bytes = asset->bytes;
     proposal_assign(catalog, proposal, next, &asset->assignment);

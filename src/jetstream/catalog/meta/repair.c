@@ -286,6 +286,8 @@ void repair_on_report(Catalog *catalog, Slice body) {
     if (report.leads) {
         Assignment next = assignment_next(&asset->assignment, asset->assignment.change, 0);
         assignment_advance(&next, report.removed, report.is_done);
+        if (report.ends_restore)
+            next.is_restored = false;
         if (asset->assignment.change != CHANGE_NONE &&
             !assignment_check(&asset->assignment, &next)) /* a report may say anything */
             reassign_propose(catalog, asset, &next, NULL, NULL);

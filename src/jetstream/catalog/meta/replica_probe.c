@@ -188,13 +188,14 @@ static bool is_removal_known(Stream *stream, const ConsensusProgress *members, s
 }
 
 /* Until a report clears MARK_SEED, a restart or an older store can make the seed the only member
- * again. So it adds no member before that. A restored stream keeps the mark while it refuses
- * writes, as a start recognises it by that (restored_stream.h). */
+ * again. So it adds no member before that. Below LIMITS_LEVEL a restored stream keeps the mark
+ * while it refuses writes, as a start recognises it by that (restored_stream.h). */
 static bool must_clear_seed(const Stream *stream) {
-    const StreamAssignment *assigned = stream->assigned;
-    const unsigned marks = assignment_marks(&assigned->assignment, assigned->own);
+    const Assignment *assignment = &stream->assigned->assignment;
+    const bool keeps_mark = stream->lacks_replicas && !assignment->is_restored;
 
-    return assigned->assignment.rescue || (marks & MARK_SEED && !stream->lacks_replicas);
+    return assignment->rescue ||
+           (assignment_marks(assignment, stream->assigned->own) & MARK_SEED && !keeps_mark);
 }
 
 /* What fails here is tried again with the next probe. */
@@ -222,7 +223,8 @@ static void lead_change(Stream *stream, Probe *probe) {
         return;
     probe->report.leads = true;
     probe->report.is_done = step.action == MEMBERSHIP_DONE;
-    const bool waits = must_clear_seed(stream);
+    probe->report.ends_restore = assignment->is_restored && !stream->lacks_replicas;
+    const bool waits = must_clear_seed(stream) || probe->report.ends_restore;
     probe->has_report = probe->report.removed || probe->report.is_done || waits;
     if (waits)
         return;
