@@ -481,7 +481,10 @@ static void cleaning_gains_nothing(void) {
     shrink_old_store(2 * plan.segment_bytes);
     server_start(0);
     world_run(5000);
-    if (atomic_count_get(&world.servers[0].store->moved_bytes) > 2 * plan.segment_bytes)
+    unsigned cleaned = 0; /* the first and the last segment are emptier, and may be worth it */
+    for (uint64_t number = 2; number < SEGMENTS; number++)
+        cleaned += log_live_bytes(world.servers[0].store->log, number) == 0;
+    if (cleaned > 1)
         seed_fail("cleaning goes on though it loses room; %s", server_describe(0));
     world.servers[0].volume_bytes = plan.volume_bytes;
 }
