@@ -34,6 +34,7 @@ from wire import Closed  # type: ignore[import-not-found]
 HOSTS = ["127.0.0.2", "127.0.0.3", "127.0.0.4"]
 BATCH, PULL = 4000, 20_000
 PATIENCE_S = 1800
+READ_ATTEMPTS = 3
 OBJECTS, OBJECT_BYTES = 8, 16 << 20
 RECIPES = ("job_queue", "rate_limiter", "bounded_cache", "sessions", "leader_election")
 PUT = b"PUB $KV.b.%036x acks 100\r\n<%09d:%05d>" + b"v" * 83 + b"\r\n"
@@ -214,8 +215,9 @@ class Run:
         self.settle()
         return ""
 
-    def read_replica(self, host: str) -> array:  # type: ignore[type-arg]
-        """The server that leads a stream serves its durable consumers from its own copy."""
+    def read_replica(self, host: str) -> array | None:  # type: ignore[type-arg]
+        """The server that leads a stream serves its durable consumers from its own copy. None: it
+        has handed the lead over, as the leaders even out some time after a start."""
         found = array("H", bytes(2 * self.options.keys))
         with self.wire(host) as wire:
 
@@ -226,6 +228,7 @@ class Run:
                 return False
 
             until(leads, f"{host} to lead")
+            wire.api("CONSUMER.DELETE.KV_b.all")  # of an earlier attempt
             config = {"durable_name": "all", "ack_policy": "none"}
             made = ask(wire, "CONSUMER.CREATE.KV_b.all", {"stream_name": "KV_b", "config": config})
             inbox, left = wire.new_inbox(), made["num_pending"]
@@ -234,15 +237,21 @@ class Run:
                 wire.pub("$JS.API.CONSUMER.MSG.NEXT.KV_b.all", str(wanted), inbox)
                 left -= wanted
                 while wanted:
-                    for number, version in VALUE.findall(b"".join(wire.lines())):
+                    lines = b"".join(wire.lines())
+                    if b"NATS/1.0 409" in lines:
+                        return None
+                    for number, version in VALUE.findall(lines):
                         found[int(number)] = int(version)
                         wanted -= 1
             ask(wire, "CONSUMER.DELETE.KV_b.all")
-        return found
+            return found if leads() else None
 
     def compare(self) -> str:
         for host in HOSTS:
-            if self.read_replica(host) != self.versions:
+            attempts = (self.read_replica(host) for _ in range(READ_ATTEMPTS))
+            if (found := next(filter(None, attempts), None)) is None:
+                sys.exit(f"{host} does not keep the lead while its replica is read")
+            if found != self.versions:
                 sys.exit(f"the replica on {host} differs from what was acknowledged")
         with closing(self.s3()) as s3:  # type: ignore[no-untyped-call]
             for name, digest in self.digests.items():
