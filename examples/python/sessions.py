@@ -12,14 +12,17 @@ from nats.js.kv import KeyValue
 
 async def open_sessions(js: JetStreamContext) -> KeyValue:
     """Gets go to the leader, so a login is valid at once through every server."""
-    return await retry(
+    name = "example_sessions"
+    await retry(
         lambda: js.create_key_value(
-            bucket="example_sessions",
+            bucket=name,
             ttl=30 * 60,  # also removes the markers of logouts
             limit_marker_ttl=10 * 60,  # tells watchers of expiry
             replicas=REPLICAS,
         )
     )
+    # nats-py would ask any replica if the bucket is declared, or has read replicas.
+    return KeyValue(name, stream=f"KV_{name}", pre=f"$KV.{name}.", js=js, direct=False)
 
 
 async def log_in(sessions: KeyValue, user: str, ttl: int | None = None) -> str:

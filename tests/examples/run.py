@@ -24,7 +24,7 @@ import failover
 import runner
 from init_cluster import InitCluster
 from rig import healthy_cluster
-from server import HANG_S, Server
+from server import HANG_S, Server, until
 from stored_keys import until_level
 from wire import Wire
 
@@ -33,6 +33,7 @@ MODULES = EXAMPLES / "javascript/node_modules"
 GUIDES = ("key-value", "objects", "streams")
 RECIPES = ("job_queue", "rate_limiter", "bounded_cache", "sessions", "leader_election")
 ONE, THREE, INIT = "one server", "three servers", "init's cluster"
+DECLARED = "a declared bucket"
 LANGUAGES = {
     "sh": ("guide.sh", ["bash", "-euo", "pipefail"]),
     "js": ("guide.mjs", ["node"]),
@@ -44,6 +45,10 @@ LANGUAGES = {
 def started(binary, where, folder):
     if where == ONE:
         with Server(binary) as server:
+            yield [server]
+    elif where == DECLARED:
+        (line,) = re.findall(r"(?m)^    (buckets: .*example_sessions.*)", (EXAMPLES / "README.md").read_text())
+        with Server(binary, line + "\n") as server:
             yield [server]
     elif where == THREE:
         with healthy_cluster(binary) as cluster:
@@ -128,6 +133,16 @@ def recipe(topic, folder, servers):
     assert_nothing_was_refused(servers)
 
 
+def leader_gets(topic, folder, servers):
+    """A declared bucket allows direct gets, which a follower may answer without the last login."""
+    with Wire(servers[0].port) as wire:
+        until(lambda: "error" not in wire.api("STREAM.INFO.KV_example_sessions"), "the declared bucket")
+        wire.sub("$JS.API.DIRECT.GET.>")
+        wire.sub("$JS.API.STREAM.DELETE.>")
+        assert output_of([sys.executable, EXAMPLES / f"python/{topic}.py"], folder, servers) == shown_output(topic)
+        assert wire.take(lambda op: op.subject.startswith("$JS.API.")).subject == "$JS.API.STREAM.DELETE.KV_example_sessions"
+
+
 def failovers(language, folder, servers):
     failover.run(language, folder, servers, environment(folder, servers, **key_for(None, folder, servers)))
     assert_nothing_was_refused(servers)
@@ -179,6 +194,7 @@ def main():
         (failovers, failover.WORKLOADS, (INIT,)),
         (example, topics(), (ONE, THREE)),
         (recipe, RECIPES, (INIT,)),
+        (leader_gets, ("sessions",), (DECLARED,)),
         (guide, GUIDES, (ONE, THREE, INIT)),
     ):
         for topic in names:
