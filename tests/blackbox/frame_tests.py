@@ -3,7 +3,7 @@ import glob, json, os, random, struct, subprocess, time
 
 from run import test
 from server import Server, until
-from space import SMALL, until_below
+from space import SMALL, SMALL_SPARES, until_below
 from wire import Msg, Wire
 
 COUNT = 24_000
@@ -54,7 +54,7 @@ def a_stream_with_compression_takes_less_and_is_read_as_before(context, conf="")
         with Wire(server.port) as wire:
             fill(wire, "F", value)
             before = wire.api("STREAM.INFO.F")["state"]
-        until_below(server, before["bytes"] * 0.6)
+        until_below(server, before["bytes"] * 0.5 + SMALL_SPARES)
         space = server.get("/jsz")["hw_store"]
         assert space["frame_bytes"] * 2 < space["packed_bytes"], space
         with Wire(server.port) as wire:
@@ -87,7 +87,7 @@ def a_stream_that_asks_later_is_compressed_too(context, conf=""):
         bytes_ = wire.api("STREAM.INFO.L")["state"]["bytes"]
         config = wire.api("STREAM.INFO.L")["config"]
         wire.api("STREAM.UPDATE.L", {**config, "compression": "s2"})
-        until_below(server, bytes_ * 0.6)
+        until_below(server, bytes_ * 0.5 + SMALL_SPARES)
         check_all(wire, "L", value)
 
 

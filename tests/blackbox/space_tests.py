@@ -3,7 +3,7 @@ import json, os, subprocess, tempfile
 
 from run import Skip, test
 from server import Server, until
-from space import SMALL, log_bytes, until_below
+from space import SMALL, SMALL_SPARES, log_bytes, until_below
 from wire import Msg, Wire
 
 @test(workers=(1, 2))
@@ -25,7 +25,7 @@ def a_work_queue_that_was_consumed_leaves_almost_nothing(context, conf=""):
                 msg = wire.take(lambda op: isinstance(op, Msg) and op.reply and op.reply.startswith("$JS.ACK."))
                 wire.pub(msg.reply, b"+ACK")
         until(lambda: wire.api("STREAM.INFO.Q")["state"]["messages"] == 0, "the acks")
-        until_below(server, 3 * 1024 * 1024)
+        until_below(server, 2 * 1024 * 1024 + SMALL_SPARES)
 
 
 @test(workers=(1, 2))
@@ -41,7 +41,7 @@ def a_key_in_each_segment_does_not_keep_the_segment(context, conf=""):
                     wire.api("STREAM.INFO.K")
             before = wire.api("STREAM.INFO.K")["state"]
             assert before["messages"] == 220, before
-        until_below(server, 4 * 1024 * 1024)
+        until_below(server, 3 * 1024 * 1024 + SMALL_SPARES)
         space = server.get("/jsz")["hw_store"]
         assert space["moved_records"] > 0 and space["live_bytes"] < 200_000, space
         server.kill()

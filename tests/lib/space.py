@@ -4,6 +4,7 @@ import glob, os
 from server import until
 
 SMALL = " segment_bytes: 1M\n checkpoint_bytes: 1M\n"
+SMALL_SPARES = 3 * 1024 * 1024  # three such segments are the room that is kept for deletes
 
 
 def log_bytes(server):
