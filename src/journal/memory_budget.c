@@ -11,6 +11,8 @@ enum {
     SAVING_BYTES = 64,
     /* A checkpoint frees at least this share of the margin, and of its own size. */
     WORTH_SHARE = 4,
+    /* Of the margin: even a full server loads such a state, as the snapshot may free memory. */
+    SMALL_STATE_SHARE = 16,
     SEGMENT_SHARE = 24,
     SEGMENT_BYTES_MIN = 4 * 1024 * 1024,
 };
@@ -45,6 +47,12 @@ MemoryState memory_state_after(MemoryState before, const MemoryBudget *budget,
 
 uint64_t memory_for_saving(uint64_t messages) {
     return messages * SAVING_BYTES;
+}
+
+/* Loaded, it takes about a quarter more. */
+bool memory_fits_state(const MemoryBudget *budget, uint64_t need, uint64_t state_bytes) {
+    return state_bytes <= budget->margin / SMALL_STATE_SHARE ||
+           need + state_bytes + state_bytes / 4 < budget->last;
 }
 
 bool memory_is_worth_saving(const MemoryBudget *budget, uint64_t messages, uint64_t state_bytes) {

@@ -60,11 +60,21 @@ static void a_checkpoint_must_free_enough_for_its_size(void **state) {
     assert_false(memory_is_worth_saving(&budget, 150000, 100 * MIB));
 }
 
+static void a_snapshot_is_loaded_if_its_state_is_small_or_fits(void **state) {
+    (void)state;
+    const MemoryBudget budget = memory_budget(256 * MIB);
+
+    assert_true(memory_fits_state(&budget, 100 * MIB, 80 * MIB));
+    assert_false(memory_fits_state(&budget, 130 * MIB, 80 * MIB));
+    assert_true(memory_fits_state(&budget, 230 * MIB, 1 * MIB));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_levels_are_in_order_and_a_large_limit_has_a_small_margin),
         cmocka_unit_test(publishers_wait_before_they_are_refused_and_resume_at_a_lower_level),
         cmocka_unit_test(a_checkpoint_must_free_enough_for_its_size),
+        cmocka_unit_test(a_snapshot_is_loaded_if_its_state_is_small_or_fits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

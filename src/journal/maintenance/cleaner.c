@@ -351,7 +351,7 @@ static bool trim(Cleaner *cleaner) {
 }
 
 /* What the head and spare segments take beside what is live is given back when nobody has written
- * for long: a smallest segment and the next one stay, as in a new store. */
+ * for long: a smallest segment and the spares of the reserve stay, as in a new store. */
 static bool shrink(Cleaner *cleaner, const Look *seen) {
     const Log *log = cleaner->store->log;
     uint64_t smallest = least(CLEAN_SEGMENT_BYTES_MIN, log_segment_bytes(log));

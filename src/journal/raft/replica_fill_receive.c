@@ -22,6 +22,8 @@ enum {
     PING_TICKS = 10,
     /* A checkpoint that takes longer may have failed: it is asked for again. */
     CHECKPOINT_TICKS = 50,
+    /* After a snapshot that was too large. The next one may be smaller, as message ids expire. */
+    NO_MEMORY_TICKS = 100,
 };
 
 static const char MAY_HAVE_OTHER_MESSAGES[] = "it may have messages that the leader lacks";
@@ -32,6 +34,7 @@ typedef enum Phase {
     PHASE_RECEIVING,
     PHASE_INSTALLING, /* all has come; the engine is closed */
     PHASE_FAILED,     /* it starts again after a pause */
+    PHASE_NO_MEMORY,  /* likewise, after a longer one */
     PHASE_SAVING,     /* installed; waits for a checkpoint */
 } Phase;
 
@@ -365,6 +368,9 @@ static Status begin(FillReceiver *receiver) {
         Status status = group->ops->fill->begin(group, receiver->position);
         if (status != OK)
             return status;
+        /* The state that was dropped counts against the memory until the next checkpoint. */
+        if (journal_memory_state(replica->journal) >= MEMORY_WAIT)
+            (void)journal_want_checkpoint(replica->journal);
         note_copies(replica);
         group->fill_index = receiver->index;
         group->fill_term = receiver->index_term;
@@ -384,6 +390,27 @@ static bool must_wait(const Replica *replica, const Record *chunk) {
              store_memory_stops_follower(replica->journal->store->memory, false)));
 }
 
+/* The catalog's state is taken in any case: without it, nothing could be deleted. */
+static Status keep_state(FillReceiver *receiver, Slice part) {
+    const Replica *replica = receiver->replica;
+    const MemoryRoom room = journal_measure_memory(replica->journal);
+    const MemoryBudget budget = memory_budget(room.limit);
+
+    if (!replica->group->ops->fill ||
+        memory_fits_state(&budget, room.need, receiver->state.len + part.len)) {
+        buf_append(&receiver->state, part);
+        return OK;
+    }
+    replica_log(replica, LOG_WARN, "snapshot needs more memory than this server has left",
+                "limit_mib=%llu next=\"it is tried again; give the server more memory, or shorten "
+                "the stream's duplicate window\"",
+                (unsigned long long)(room.limit >> 20));
+    buf_done(&receiver->state);
+    (void)journal_want_checkpoint(replica->journal); /* as in begin */
+    receiver->phase = PHASE_NO_MEMORY;
+    return ERR_BUSY;
+}
+
 static Status write_chunk(FillReceiver *receiver) {
     JournalGroup *group = receiver->replica->group;
     Shared *raw = receiver->chunks[receiver->written % FILL_WINDOW_CHUNKS_MAX];
@@ -396,7 +423,7 @@ static Status write_chunk(FillReceiver *receiver) {
         record_parse_trusted(slice_from(shared_bytes(raw), shared_len(raw)), &chunk, &(size_t){0});
     ASSERT(status == OK);
     if (chunk.type == RECORD_FILL)
-        buf_append(&receiver->state, chunk.payload);
+        status = keep_state(receiver, chunk.payload);
     else if (must_wait(receiver->replica, &chunk))
         status = ERR_BUSY;
     else
@@ -558,6 +585,8 @@ static bool has_failed(const FillReceiver *receiver) {
                                        : receiver->silent_ticks >= ASK_TICKS;
     if (receiver->phase == PHASE_RECEIVING)
         return !receiver->has_last && is_source_lost(receiver);
+    if (receiver->phase == PHASE_NO_MEMORY)
+        return receiver->silent_ticks >= NO_MEMORY_TICKS;
     return receiver->phase == PHASE_FAILED && receiver->silent_ticks >= ASK_TICKS;
 }
 
