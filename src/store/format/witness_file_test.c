@@ -82,6 +82,7 @@ static void a_store_stays_a_copy_until_it_says_otherwise(void **state) {
         assert_int_equal(witness_file_write(dir, &(WitnessFile){.is_copy = is_copy}), OK);
         assert_int_equal(witness_file_read(dir, &read), OK);
         assert_int_equal(read.is_copy, is_copy);
+        witness_file_done(&read);
     }
 }
 
