@@ -112,6 +112,13 @@ Admin admin_from_flags(const Arguments *arguments, const char *program) {
     return admin;
 }
 
+static bool lacks_login_or_ca(const Side *side) {
+    if (side->open_status == NATS_CONNECTION_AUTH_FAILED)
+        return !has_login(side) && !side->user && !side->token;
+    return !side->tls_ca && (side->open_status == NATS_SSL_ERROR ||
+                             side->open_status == NATS_SECURE_CONNECTION_REQUIRED);
+}
+
 bool admin_connect(Admin *admin, AdminRole role) {
     Side *side = &admin->side;
 
@@ -124,7 +131,14 @@ bool admin_connect(Admin *admin, AdminRole role) {
         read_environment(side);
     else if (!read_folder(admin, role))
         return false;
-    return side_open(side);
+    if (side_open(side))
+        return true;
+    if (!admin->operator_dir && lacks_login_or_ca(side))
+        buf_append_lit(
+            &admin->error,
+            ". For a cluster from holdwater init, --operator-dir DIR gives the login and "
+            "the CA: DIR is the folder \"operator\" that init wrote");
+    return false;
 }
 
 bool admin_check_system_user(Admin *admin) {
@@ -135,7 +149,8 @@ bool admin_check_system_user(Admin *admin) {
 
     natsMsg_Destroy(reply);
     return status != NATS_NO_RESPONDERS ||
-           side_fail(side, "this user is not in the system account");
+           side_fail(side, "this user is not in the system account. Use --operator-dir, or set "
+                           "NATS_USER and NATS_PASSWORD");
 }
 
 void admin_close(Admin *admin) {

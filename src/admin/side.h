@@ -40,10 +40,11 @@ typedef struct Side {
     uint8_t seed[NKEY_BYTES];                               /* from the nkey file */
     bool is_persistent; /* it leaves a silent server within seconds, and reconnects without limit */
     natsConnection *connection;
-    SideHeader header; /* of its requests, if it has a name */
-    Buf *error;        /* gets the reason of each failure; both sides share it */
-    json_int_t code;   /* of the last call, when the server refused it; else 0 */
-    bool is_repeated;  /* an earlier attempt of that call may have taken effect */
+    natsStatus open_status; /* why side_open failed at the last server; else NATS_OK */
+    SideHeader header;      /* of its requests, if it has a name */
+    Buf *error;             /* gets the reason of each failure; both sides share it */
+    json_int_t code;        /* of the last call, when the server refused it; else 0 */
+    bool is_repeated;       /* an earlier attempt of that call may have taken effect */
 } Side;
 
 /* Sets the files from --<prefix>creds, --<prefix>tlsca and so on. */

@@ -307,6 +307,7 @@ bool side_open(Side *side) {
         all.wait_ms = SIDE_ANSWER_MS;
         status = connect_with(side, all);
     }
+    side->open_status = status;
     if (status != NATS_OK)
         side_fail(side, "cannot connect: %s%s",
                   reasons.len ? buf_text(&reasons) : reason_for(status), hint_for(side, status));

@@ -97,6 +97,10 @@ static bool read_flag(Arguments *arguments, const char *text, const char *next) 
             write_unknown_flag(&arguments->mistake, form, name);
         return false;
     }
+    if (flag->value && flag->value[0] == '[' && !equals && (!next || next[0] == '-')) {
+        vec_push(&arguments->flags, ((GivenFlag){flag, ""}));
+        return false;
+    }
     if (flag->value && !value)
         fail(arguments, "--%s needs a value", flag->name);
     else if (!flag->value && equals)

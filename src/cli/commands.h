@@ -10,7 +10,7 @@ enum { FLAG_GROUPS_MAX = 3, WORDS_UNLIMITED = 1 << 30, EXIT_USAGE = 2 };
 /* A list of flags ends with one that has no name. */
 typedef struct CommandFlag {
     const char *name;  /* without dashes */
-    const char *value; /* such as "FILE"; NULL: it takes none */
+    const char *value; /* such as "FILE", or "[FILE]" if optional; NULL: it takes none */
     const char *help;  /* NULL: it is not listed */
     const char *alias; /* a second spelling, which only a synopsis may show */
     bool is_required;
