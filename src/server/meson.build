@@ -103,6 +103,7 @@ server_sources = files(
   'command/restore_plan.c',
   'command/signal_command.c',
   'command/store_command.c',
+  'command/store_key.c',
   'command/store_report.c',
   'command/stream_search.c',
   'command/trial_start.c',

@@ -10,7 +10,7 @@
 #include "server/backup/manifest.h"
 #include "server/command/check_command.h"
 #include "server/command/repository_command.h"
-#include "server/command/store_command.h"
+#include "server/command/store_key.h"
 #include "server/command/stream_search.h"
 #include "server/command/work_dir.h"
 #include "server/config/command_line.h"
@@ -89,7 +89,7 @@ static bool prepare(Export *export) {
         return fail(export, "--at takes a time such as 2026-12-01T09:00:00Z");
     if (export->history.ptr && !history_key_parse(export->history, &export->search.history))
         return fail(export, HISTORY_KEY_EXPECTED);
-    if (store_command_read_key(export->key_file.ptr, &export->key) != OK)
+    if (store_key_read(export->key_file.ptr, &export->key) != OK)
         return fail(export, "the key file holds no key");
     if (export->key)
         point->key = slice_of_text(export->key);

@@ -10,7 +10,7 @@
 #include "jetstream/takeover/takeover_dir.h"
 #include "proto/json_members.h"
 #include "server/command/check_command.h"
-#include "server/command/store_command.h"
+#include "server/command/store_key.h"
 #include "server/command/store_report.h"
 #include "server/config/version.h"
 #include "store/format/path.h"
@@ -280,7 +280,7 @@ int import_command_run(const Arguments *arguments) {
     char *key;
     file_owner_follow_folders();
     log_init(on_log, import.is_json ? LOG_ERROR : LOG_WARN);
-    Status status = store_command_read_key(import.key_file, &key);
+    Status status = store_key_read(import.key_file, &key);
     int code = status == OK ? run(&import, slice_of_text(key))
                             : not_done(&import, "the key file holds no key");
     mem_free(key);

@@ -22,6 +22,7 @@
 #include "server/command/repository_command.h"
 #include "server/command/restore_notes.h"
 #include "server/command/restore_plan.h"
+#include "server/command/store_key.h"
 #include "server/command/store_report.h"
 #include "server/config/command_line.h"
 #include "server/store_dir.h"
@@ -407,21 +408,6 @@ static Words read_words(const Arguments *arguments) {
     return words;
 }
 
-Status store_command_read_key(const char *file, char **out_key) {
-    enum { KEY_BYTES_MAX = 64 * 1024 };
-    const char *text = getenv("HOLDWATER_KEY");
-    size_t len;
-    *out_key = NULL;
-    if (file == NULL) {
-        *out_key = text && text[0] ? mem_copy(text, strlen(text)) : NULL;
-        return OK;
-    }
-    Status status = disk_read_file(file, KEY_BYTES_MAX, out_key, &len);
-    while (status == OK && len && strchr("\r\n", (*out_key)[len - 1]))
-        (*out_key)[--len] = '\0';
-    return status == OK && len == 0 ? ERR_SYNTAX : status;
-}
-
 /* The archive lies in bad/ of the store that has its key. */
 static int decrypt_archive(const Words *words) {
     CLEANUP(path_free) char *store = path_join(words->words[1], "../..");
@@ -607,11 +593,9 @@ int store_command_run(const Arguments *arguments) {
         if (!words.words[i][0] || strcmp(words.words[i], "-") == 0)
             return arguments_refuse(arguments, "\"%s\" is not a folder", words.words[i]);
     char *key;
-    Status status = store_command_read_key(words.key_file, &key);
-    if (status != OK) {
-        mem_free(key);
+    Status status = store_key_read(words.key_file, &key);
+    if (status != OK)
         return not_done(&words, status, "the key file holds no key");
-    }
     if (key)
         words.key = slice_of_text(key);
     int code = choose_target_and_run(&words);

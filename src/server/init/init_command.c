@@ -4,6 +4,7 @@
 
 #include "io/file_owner.h"
 #include "io/path_check.h"
+#include "server/command/store_key.h"
 #include "server/config/options.h"
 #include "server/config/s3_address.h"
 #include "server/init/files.h"
@@ -36,8 +37,7 @@ static Status read_lost_cluster(Init *init) {
         return OK;
     if (init_folder_read(&init->folder, path, key) != OK)
         return ERR_IO;
-    while (slice_ends_with(*key, LIT("\n")) || slice_ends_with(*key, LIT("\r")))
-        key->len--;
+    *key = store_key_parse(*key, path, init->arena);
     bool is_line = key->len > 0;
     for (size_t i = 0; i < key->len; i++)
         is_line &= (unsigned char)key->ptr[i] >= ' ';
