@@ -10,6 +10,7 @@
 #include "admin/key_command.h"
 #include "admin/move/move_command.h"
 #include "admin/redis/copy_command.h"
+#include "admin/repair/repair_commands.h"
 #include "admin/replicate_command.h"
 #include "admin/restore/restore_command.h"
 #include "admin/side.h"

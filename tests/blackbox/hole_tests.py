@@ -348,6 +348,21 @@ def status_calls_offline_streams_of_a_single_server_an_outage(context):
             assert status()[1] in ("ok", "warning")
 
 
+@test()
+def the_command_accepts_the_loss_of_a_server(context):
+    for conf, login, shown in (ACCOUNTS, "sys:p@", "a stream's name and config are lost."), ("", "", "cannot see whether"):
+        with lost_creation(context) as (server, _, _):
+            server.stop()
+            server.conf = conf
+            server.start()
+            words = [context.binary, "accept-loss", "--server", server.url.replace("//", f"//{login}")]
+            for answer, code in ("no", 2), ("yes", 0):
+                assert "`holdwater accept-loss`" in server.get("/healthz?js-server-only=true")["warning"]
+                done = subprocess.run(words, input=answer, capture_output=True, text=True, timeout=HANG_S)
+                assert done.returncode == code and shown in done.stdout, done
+            assert "ACCEPT_LOSS" not in str(server.get("/healthz?js-server-only=true"))
+
+
 def damage_end(path):
     path.write_bytes(path.read_bytes()[:-8] + b"damaged!")
 

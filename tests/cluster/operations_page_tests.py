@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 
 from replicas import create_filled, messages_of, until_on
 from run import test
-from runbook import AS_SYSTEM, PAGE, indented, on_call
+from runbook import PAGE, indented, on_call
 from server import until
 
 PRINTED_TIME = "2026-12-01T09:00:00Z"
@@ -63,10 +63,10 @@ def the_pages_on_keys_authors_sequences_and_placement_run_as_printed(context):
 
         cluster.add("n4").start()
         runbook.until_over()
-        runbook.shell(f"{quoted('placement', 'nats server cluster evacuate')} {AS_SYSTEM} --force")
+        assert "n1 has no replicas" in runbook.shell("echo yes | " + quoted("placement", "holdwater evacuate"))
         for name in "ORDERS", "KV_flags":
             until_on(wire, name, "n2 n3 n4")
-        assert '"success":true' in runbook.shell(f"{quoted('placement', 'nats req')} {AS_SYSTEM}")
+        assert "Done." in runbook.shell(quoted("placement", "holdwater evacuate n1.example --undo"))
         runbook.until_over()
         runbook.shell("echo yes | " + quoted("placement", "holdwater balance"))
         assert "n1" in until_on(wire, "ORDERS", 3) + until_on(wire, "KV_flags", 3)

@@ -212,8 +212,11 @@ def runbook_for_a_region_that_never_returns(context):
     with on_call(context, PAGE, west=("w1", "w2", "w3")) as (regions, runbook):
         for server in list(regions)[:3]:
             wipe(server)
+        until(lambda: "Run `holdwater failover`" in runbook.shell("holdwater rescue --dry-run", codes=(0, 2)), "the refusal")
         runbook.shell("echo yes | " + commands_by_section(PAGE).get("A region is lost")[0])
-        until(lambda: '"success":true' in runbook.run("The region never returns"), "the removal")
+        assert "w2 is a member" in runbook.shell("holdwater give-up --lost-server w2 --force", codes=(2,))
+        assert "Done: n1 is given up" in runbook.confirm("The region never returns")
+        assert "no lost server" in runbook.shell("holdwater give-up --lost-server n1 --force", codes=(2,))
 
 
 @test(only_ours=True)

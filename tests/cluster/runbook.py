@@ -60,10 +60,18 @@ class Runbook:
     def run(self, section, block=0, codes=(0,)):
         return self.shell(commands_by_section(self.page)[section][block], codes)
 
-    def run_in_terminal(self, section, answer):
+    def confirm(self, section, codes=(0,)):
+        """The section's command asks. It changes nothing until it gets a yes."""
+        command = commands_by_section(self.page)[section][0].strip()
+        preview = self.shell(f"{command} --dry-run")
+        declined = self.shell(f"echo no | {command}", codes=(2,))
+        assert 'Type "yes"' not in preview and "Done" not in preview + declined, (preview, declined)
+        return self.shell(f"echo yes | {command}", codes)
+
+    def run_in_terminal(self, text, answer):
         ours, theirs = pty.openpty()
         fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("4H", 50, 200, 0, 0))
-        words = ["timeout", "--foreground", str(HANG_S), *self.script(commands_by_section(self.page)[section][0])]
+        words = ["timeout", "--foreground", str(HANG_S), *self.script(text)]
         shown, positions = b"", 0
         with subprocess.Popen(words, cwd=self.folder, env=self.env, stdin=theirs, stdout=theirs, stderr=theirs) as process:
             os.close(theirs)

@@ -9,7 +9,7 @@ from replicas import configure, create_filled, lead_catalog_from, messages_of, u
 from replicated import publish_many, store_of
 from rig import ask, healthy_cluster, store
 from run import test
-from runbook import AS_SYSTEM, commands_by_section, on_call
+from runbook import AS_SYSTEM, commands_by_section, indented, on_call
 from server import until
 
 
@@ -55,7 +55,9 @@ def runbook_for_a_damaged_stream(context):
             path.unlink()
         n3.start()
         runbook.until_symptom("has lost a part of the only copy")
-        until(lambda: '"success":true' in runbook.run("Damaged stream"), "the acceptance")
+        assert "this login is in account APP" in runbook.shell("holdwater accept-loss ORDERS --account B --force", codes=(2,))
+        said = runbook.confirm("Damaged stream")
+        assert "APP > ORDERS: an index file and its positions file are lost." in said and "Done: ORDERS serves" in said, said
         runbook.until_over()
         assert store(wire, "ORDERS", "new")["seq"] == last + 1
 
@@ -67,10 +69,12 @@ def runbook_for_a_lost_disk_and_a_lost_server(context):
         create_filled(wire, "ORDERS", 1, ["on:n3"])
         wipe(n3)
         runbook.until_symptom("is offline")
+        until(lambda: "n3 is offline" in runbook.shell("holdwater give-up ORDERS n3 --force", codes=(2,)), "the refusal")
         n3.start()
         until(lambda: "PEER.REMOVE.ORDERS" in runbook.run("Find out what is wrong", codes=(1, 3)), "the way out")
-        answer = runbook.run("Offline stream")
-        assert "success" in answer and "error" not in answer, answer
+        assert "waits for the store of n3." in runbook.shell("holdwater give-up ORDERS --dry-run")
+        assert "not of n2" in runbook.shell("holdwater give-up ORDERS n2 --force", codes=(2,))
+        assert "Done: ORDERS serves again. Messages: 0" in runbook.confirm("Offline stream")
         runbook.run("Replace a disk")
         runbook.until_over()
         assert store(wire, "ORDERS", "new")["seq"] == 1
@@ -106,6 +110,13 @@ def restart_with(stores, cluster, runbook):
     return messages
 
 
+def until_rescue_is_advised(cluster):
+    def remedies():
+        return str(cluster["n1"].get("/clusterz").get("cluster", {}).get("streams"))
+
+    until(lambda: "If the old data is lost" in remedies(), remedies)
+
+
 def recovers_from(stores):
     def run(context):
         with on_call(context) as (cluster, runbook):
@@ -114,10 +125,13 @@ def recovers_from(stores):
                 runbook.until_symptom("The cluster has no majority")
                 with cluster["n3"].wire(user="sys") as wire:
                     assert "--server" in wire.api("META.RESCUE", {"quorum_needed": 1})["error"]["description"]
-                runbook.run_in_terminal("No majority", b"1")
+                if "intact" in stores:
+                    assert "Done: " in runbook.confirm("No majority")
+                else:
+                    runbook.run_in_terminal(f"nats {AS_SYSTEM} --server n1.example:4222 server cluster rescue", b"1")
             elif len(set(stores)) == 3:
-                runbook.until_symptom("$JS.API.META.RESCUE")
-                until(lambda: "new_quorum" in runbook.run("Streams wait for a lost store"), "the rescue")
+                until_rescue_is_advised(cluster)
+                assert "APP > ORDERS" in runbook.confirm("Streams wait for a lost store")
             runbook.until_over()
             with cluster["n3"].wire() as wire:
                 assert messages_of(wire, "ORDERS") == messages + ["later"] * ("intact" in stores)
@@ -136,7 +150,7 @@ def a_rescue_through_a_server_without_a_vote_is_reported_as_accepted(context):
     with on_call(context) as (cluster, runbook):
         messages = restart_with(("intact", "restored", "empty"), cluster, runbook)
         with cluster["n2"].wire(user="sys") as wire:
-            runbook.until_symptom("$JS.API.META.RESCUE")
+            until_rescue_is_advised(cluster)
             answer = wire.api("META.RESCUE", {"quorum_needed": 1})
         assert answer.get("new_quorum") == 1, answer
         runbook.until_over()
@@ -195,7 +209,7 @@ def runbook_for_streams_and_accounts(context):
         n3.signal(signal.SIGSTOP)
         try:
             delete(wire, "ORDERS")
-            assert '"success":true' in runbook.run("A deleted stream keeps its name")
+            assert "can be created again" in runbook.confirm("A deleted stream keeps its name")
             configure(wire, "CREATE", "ORDERS", 1, ["on:n1"])
         finally:
             n3.signal(signal.SIGCONT)
@@ -211,6 +225,21 @@ def runbook_for_streams_and_accounts(context):
         runbook.until_symptom("its account is unknown on this server")
         runbook.run("Unknown account")
         runbook.until_over()
+
+
+@test(only_ours=True)
+def runbook_for_a_scrub_and_a_stuck_consumer(context):
+    with on_call(context) as (cluster, runbook), cluster["n1"].wire() as wire:
+        messages = create_filled(wire, "ORDERS", 3)
+        assert runbook.run("Bad sectors").count("no damage found") == 1
+        assert runbook.shell(indented("backup", "Scrubbing")).count("no damage found") == 3
+
+        config = {"durable_name": "WORKER", "ack_policy": "explicit", "max_ack_pending": 1}
+        ask(wire, "CONSUMER.CREATE.ORDERS.WORKER", {"stream_name": "ORDERS", "config": config})
+        assert messages[0] in runbook.shell("nats consumer next ORDERS WORKER --no-ack --raw")
+        assert "Outstanding Acks: 1 out of maximum 1" in runbook.run("A consumer is stuck")
+        runbook.run("A consumer is stuck", 1)
+        assert messages[1] in runbook.shell("nats consumer next ORDERS WORKER --no-ack --raw")
 
 
 @test(only_ours=True)

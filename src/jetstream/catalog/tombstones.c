@@ -164,7 +164,9 @@ ApiError tombstones_check(const ApiCall *call, const StreamConfig *config) {
                "\"%.*s\"; if that server is down, send {\"peer\":",
                SLICE_ARG(error.text), SLICE_ARG(server), SLICE_ARG(name));
     json_write_string(&text, server);
-    buf_printf(&text, "} to $JS.API.STREAM.PEER.REMOVE.%.*s", SLICE_ARG(name));
+    buf_printf(&text,
+               "} to $JS.API.STREAM.PEER.REMOVE.%.*s, as `holdwater give-up STREAM SERVER` does",
+               SLICE_ARG(name));
     error.text = arena_copy(api_arena(call), buf_slice(&text));
     buf_done(&text);
     return error;

@@ -15,13 +15,15 @@
 #include "jetstream/stream/stream_jump.h"
 #include "journal/offline.h"
 
+/* holdwater accept-loss tells the two kinds of loss apart by the names of the requests. */
 #define NEXT_STEP                                                                                  \
-    "Put the file back and restart, or continue with what is left by a request to "                \
-    "$JS.API.STREAM.ACCEPT_LOSS.<stream>"
+    "Put the file back and restart, or continue with what is left by `holdwater accept-loss "      \
+    "STREAM` "                                                                                     \
+    "(the request $JS.API.STREAM.ACCEPT_LOSS.<stream>)"
 
 #define NEXT_STEP_OF_SERVER                                                                        \
-    "Put the files back and restart, restore a backup, or continue with what is left by a "        \
-    "request to $JS.API.SERVER.ACCEPT_LOSS"
+    "Put the files back and restart, restore a backup, or continue with what is left by "          \
+    "`holdwater accept-loss` (the request $JS.API.SERVER.ACCEPT_LOSS)"
 
 typedef struct Acceptance {
     Stream *stream;

@@ -141,7 +141,7 @@ static const char *rescue_meta_group(const Failover *failover) {
     }
     if (online * 2 <= others)
         return "half of the other servers are offline too, so this side may be the one that is cut "
-               "off. Start them; if they are lost, run `nats server cluster rescue` first";
+               "off. Start them; if they are lost, run `holdwater rescue` first";
     if (failover->action == FAILOVER_FORCE)
         meta_rescue_for_failover(catalog, failover->from_servers.server, others / 2 + 1);
     return "the meta group has no leader yet";
