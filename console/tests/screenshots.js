@@ -58,6 +58,15 @@ try {
   await user.follow("orders.eu.paid");
   await user.sees("Reply to");
   await shoot("messaging", "dark");
+
+  await server.jsm.consumers.update("ORDERS", "billing", { max_ack_pending: 1 });
+  const billing = await server.js.consumers.get("ORDERS", "billing");
+  for (let n = 0; n < 41; n++) await (await billing.next()).ackAck();
+  (await billing.next()).nak();
+  await billing.next();
+  await user.visit("consumers", { item: "ORDERS.billing" });
+  await user.sees("message 42");
+  await shoot("consumers", "light");
 } finally {
   await browser.close();
   await server.remove();

@@ -102,7 +102,10 @@ export default {
     pull();
     pull();
     await user.visit("consumers");
-    await user.reads(user.the("table", "Consumers").locator("td"), /^audit\|ORDERS\|49\|1\|1\|1\|/);
+    await user.reads(
+      user.the("table", "Consumers").locator("td"),
+      /^audit\|blocked\|ORDERS\|49\|1\|1\|1\|/,
+    );
     await user.follow("billing");
     await server.jsm.streams.purge("ORDERS", { keep: 8 });
     await user.sees("8 messages behind");

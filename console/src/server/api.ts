@@ -12,25 +12,30 @@ import { duration, size } from "../lib/format";
 import { LastingError } from "../lib/load";
 import { isLiteral, isPattern } from "../lib/subject";
 import { diagnosis } from "./cluster";
-import { connection, violation } from "./session";
+import { connection, signedInKey, violation } from "./session";
 
 export const TIMEOUT_MS = 30_000;
 const UNAVAILABLE = 10008;
+const ACCOUNT_WITHOUT_JETSTREAM = 10039;
 export const NO_MESSAGE = 10037;
 export const WRONG_LAST_SEQUENCE = 10071;
 
 export type Header = [name: string, value: string];
+
+function refusalOf(code: number, description: string): string {
+  if (code === UNAVAILABLE && diagnosis.value?.status === "outage")
+    return "The cluster cannot answer this during the outage. The notice at the top says what to do.";
+  if (code === ACCOUNT_WITHOUT_JETSTREAM)
+    return "This login's account has no JetStream, and the system account never has. To see data, sign in with a key, or as a user of the application's account: holdwater init calls that user app.";
+  return `The server says: ${description}.`;
+}
 
 export class ApiError extends Error {
   constructor(
     readonly code: number,
     description: string,
   ) {
-    super(
-      code === UNAVAILABLE && diagnosis.value?.status === "outage"
-        ? "The cluster cannot answer this during the outage. The notice at the top says what to do."
-        : `The server says: ${description}.`,
-    );
+    super(refusalOf(code, description));
   }
 }
 
@@ -42,6 +47,13 @@ export function explain(error: unknown, subject: string): unknown {
   const cause = error instanceof RequestError ? error.cause : error;
   if (cause instanceof PermissionViolationError) {
     const verb = cause.operation === "publish" ? "publish" : "subscribe";
+    // For a key, the server names the grant behind the subject, but not for a subscription.
+    const key = signedInKey();
+    const lack =
+      verb === "publish"
+        ? /": (key .*?)'?$/.exec(cause.message)?.[1]
+        : key && `key ${key} lacks --sub ${cause.subject}`;
+    if (lack) return new LastingError(`The server refuses this: ${lack}.`);
     return new LastingError(`Your login may not ${verb} to ${cause.subject}.`);
   }
   if (error instanceof RequestError && error.isNoResponders())

@@ -15,6 +15,7 @@ import { page, PageError, type Pages } from "./monitoring";
 
 const CONNECT_MS = 20_000;
 const CHECK_MS = 1500;
+const KEY_ID = /^HWK[A-Z\d]{17}$/;
 
 export interface Login {
   name: string;
@@ -22,6 +23,8 @@ export interface Login {
   inboxPrefix?: string;
   /** A password or token is also an S3 access key. */
   accessKey?: AccessKey;
+  /** Of a stored key, whose `name` here is its id. */
+  keyName?: string;
 }
 
 export type Session =
@@ -45,6 +48,21 @@ export function connection(): NatsConnection {
 
 export function inboxPrefix(): string | undefined {
   return session.value.state === "open" ? session.value.login?.inboxPrefix : undefined;
+}
+
+export function signedInKey(): string | undefined {
+  return session.value.state === "open" ? session.value.login?.keyName : undefined;
+}
+
+/** Every key may ask who it is. Without an answer, the page shows its id. */
+async function withKeyName(opened: NatsConnection, login: Login): Promise<Login> {
+  if (login.keyName || !KEY_ID.test(login.name)) return login;
+  try {
+    const answer = await opened.request("$SYS.REQ.USER.INFO", "", { timeout: CONNECT_MS });
+    return { ...login, keyName: answer.json<{ data: { user: string } }>().data.user };
+  } catch {
+    return login;
+  }
 }
 
 /** The latest one. A publish without a reply learns in no other way that it was refused. */
@@ -74,6 +92,7 @@ export async function signIn(url: string, login?: Login): Promise<void> {
     timeout: CONNECT_MS,
     pingInterval: CONNECT_MS,
   });
+  login &&= await withKeyName(opened, login);
   become({ state: "open", url, connection: opened, login });
   reloadAll();
   void reportViolations(opened);

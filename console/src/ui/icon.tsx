@@ -8,7 +8,7 @@ const PATHS = {
   clients: "M4 5h16v11H4zM9 20h6M12 16v4",
   messaging: "M4 8h16m-4-4l4 4-4 4M20 16H4m4-4l-4 4 4 4",
   events: "M13 3L5 14h6l-1 7 9-11h-7z",
-  s3keys: "M12 3l8 3v6c0 4-3 8-8 9-5-1-8-5-8-9V6zM12 10v4",
+  keys: "M12 3l8 3v6c0 4-3 8-8 9-5-1-8-5-8-9V6zM12 10v4",
   folder: "M3 5h6l2 3h10v11H3z",
   file: "M6 3h8l5 5v13H6zM14 3v5h5",
   link: "M7 17L17 7M9 7h8v8",

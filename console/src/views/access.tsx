@@ -27,7 +27,7 @@ export function SessionStatus() {
   return (
     <>
       {now.connection ? (
-        <Badge tone="good">{now.login?.name ?? "Connected"}</Badge>
+        <Badge tone="good">{now.login?.keyName ?? now.login?.name ?? "Connected"}</Badge>
       ) : (
         <Badge tone="warn">Offline</Badge>
       )}

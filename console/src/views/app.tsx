@@ -16,6 +16,7 @@ import { Clients } from "./clients/clients";
 import { Cluster } from "./cluster/cluster";
 import { ClusterBanner } from "./cluster/trouble";
 import { Consumers } from "./consumers/consumers";
+import { Keys } from "./keys/keys";
 import { KindList } from "./kind-list";
 import { KindPage } from "./kind-page";
 import { Events } from "./messaging/events";
@@ -23,7 +24,6 @@ import { Messaging } from "./messaging/messaging";
 import { objects } from "./objects/objects";
 import { Transfers } from "./objects/transfers";
 import { Overview } from "./overview/overview";
-import { S3Keys } from "./s3-keys";
 import { streams } from "./streams/streams";
 
 const VIEWS = [
@@ -36,7 +36,7 @@ const VIEWS = [
   ["clients", "Clients"],
   ["messaging", "Messaging"],
   ["events", "Events"],
-  ["s3keys", "S3 keys"],
+  ["keys", "Keys"],
 ] as const;
 
 function View({ at }: { at: Route }) {
@@ -51,7 +51,7 @@ function View({ at }: { at: Route }) {
   if (at.view === "clients") return <Clients at={at} />;
   if (at.view === "messaging") return <Messaging at={at} />;
   if (at.view === "events") return <Events at={at} />;
-  if (at.view === "s3keys") return <S3Keys />;
+  if (at.view === "keys" || at.view === "s3keys") return <Keys />; // the address in bookmarks
   if (!kind) return <Empty title="There is no such page" />;
   return at.name ? (
     <KindPage kind={kind} name={at.name} at={at} />

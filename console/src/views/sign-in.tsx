@@ -62,7 +62,7 @@ export function SignIn({ url }: { url: string }) {
       )}
       <Segments label="Method" options={METHODS} value={method} onChange={setMethod} />
       {method === "Password" && (
-        <Field label="User">
+        <Field label="User" hint="Or the id of a key, with its secret as the password">
           <input name="user" autocomplete="username" required autofocus />
         </Field>
       )}

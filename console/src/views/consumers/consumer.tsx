@@ -12,6 +12,8 @@ import type { Deletion } from "../../ui/selection";
 import { toast } from "../../ui/toast";
 import { configureConsumer } from "./forms";
 import { idOf, lagOver } from "./lag";
+import { lastActive } from "./obstacle";
+import { Progress } from "./progress";
 
 export const DELETION: Deletion<Consumer> = {
   noun: "consumer",
@@ -34,6 +36,13 @@ function Pause({ consumer }: { consumer: Consumer }) {
       </Field>
     </Dialog>
   );
+}
+
+const limitOf = (limit = 0) => (limit > 0 ? count(limit) : "no limit");
+
+function timeOf(position: Consumer["delivered"]) {
+  const time = lastActive(position);
+  return time ? <Time of={time} /> : "none known";
 }
 
 export function ConsumerDetail({ consumer }: { consumer: Consumer }) {
@@ -67,13 +76,7 @@ export function ConsumerDetail({ consumer }: { consumer: Consumer }) {
         )
       }
     >
-      {paused && config.pause_until && (
-        <p class="notice warn">
-          <span>
-            Paused until <Time of={config.pause_until} />
-          </span>
-        </p>
-      )}
+      <Progress consumer={consumer} />
       <Chart
         label="Lag over time"
         series={{ "messages behind": lagOver(consumer) }}
@@ -91,12 +94,17 @@ export function ConsumerDetail({ consumer }: { consumer: Consumer }) {
             `${config.durable_name ? "durable" : "ephemeral"} ${config.deliver_subject ? "push" : "pull"}`,
           ],
           ["Filter", config.filter_subjects?.join(", ") ?? config.filter_subject],
+          ["Paused until", paused && config.pause_until && <Time of={config.pause_until} />],
           ["Pending", count(consumer.num_pending)],
           ["Unacknowledged", count(consumer.num_ack_pending)],
           ["Redelivered", count(consumer.num_redelivered)],
           ["Waiting pulls", count(consumer.num_waiting)],
           ["Delivered up to", consumer.delivered.stream_seq],
           ["Ack floor", consumer.ack_floor.stream_seq],
+          ["Last delivery", timeOf(consumer.delivered)],
+          ["Last ack", timeOf(consumer.ack_floor)],
+          ["Maximum unacknowledged", limitOf(config.max_ack_pending)],
+          ["Maximum deliveries", limitOf(config.max_deliver)],
           ["Ack wait", config.ack_wait && duration(config.ack_wait)],
         ]}
       />

@@ -8,11 +8,17 @@ import { show } from "../../ui/dialog";
 import { Input } from "../../ui/inputs";
 import { Badge, Heading } from "../../ui/parts";
 import { Await, Empty } from "../../ui/states";
-import { numberColumn, PagedTable } from "../../ui/table";
+import { numberColumn, PagedTable, textColumn } from "../../ui/table";
 import { ReadOnlyNotice } from "../access";
 import { ConsumerDetail, DELETION } from "./consumer";
 import { CreateConsumer } from "./forms";
 import { idOf, lagOver, recordLag } from "./lag";
+import { obstacleOf } from "./obstacle";
+
+function stateOf(consumer: Consumer) {
+  const obstacle = obstacleOf(consumer);
+  return obstacle && <Badge tone="warn">{obstacle.label}</Badge>;
+}
 
 export function ConsumerList({ at: { name: stream, item } }: { at: Route }) {
   const [filter, setFilter] = useState("");
@@ -43,16 +49,8 @@ export function ConsumerList({ at: { name: stream, item } }: { at: Route }) {
                 link={(row) => hrefWith({ item: idOf(row) })}
                 isChosen={(row) => row === chosen}
                 columns={[
-                  [
-                    "Name",
-                    ({ name, paused }) => (
-                      <>
-                        {name} {paused && <Badge tone="warn">paused</Badge>}
-                      </>
-                    ),
-                    "grow wrap",
-                    ({ name }) => name,
-                  ],
+                  textColumn("Name", ({ name }) => name, "grow wrap"),
+                  ["State", stateOf, "", (row) => obstacleOf(row)?.label ?? ""],
                   [
                     "Stream",
                     ({ stream_name, account }) => (

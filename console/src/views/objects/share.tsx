@@ -70,7 +70,10 @@ export function Share({ s3, store, name }: { s3: S3Port; store: string; name: st
       )}
       {!key && (
         <>
-          <Field label="Access key id" hint="Or a user name of this account">
+          <Field
+            label="Access key id"
+            hint="Of a key that may read this bucket. A user whose password is hashed cannot sign."
+          >
             <input name="id" autocomplete="off" required />
           </Field>
           <Field label="Secret" hint="It signs in the browser and is not sent.">
