@@ -110,6 +110,7 @@ server_sources = files(
   'command/work_dir.c',
   'init/arguments.c',
   'init/authority.c',
+  'init/common_conf.c',
   'init/files.c',
   'init/folder.c',
   'init/init_command.c',

@@ -15,6 +15,7 @@ from server import HANG_S, free_port, until
 from wire import Wire
 
 SECRETS = "app_password app_hash system_password system_hash route_password monitor_token s3_secret"
+OFFSITE = 'backup { to: "s3://offsite/a", access_key: id, secret_key: secret }\n'
 
 
 def settings(folder):
@@ -25,6 +26,10 @@ def edit(folder, name, old, new):
     path = folder.path / "out" / name
     assert old in path.read_text()
     path.write_text(path.read_text().replace(old, new))
+
+
+def write_common(folder, text, encoding="utf-8"):
+    (folder.path / "out/operator/common.conf").write_bytes(text.encode(encoding))
 
 
 def holders(folder, secret):
@@ -127,12 +132,90 @@ def the_files_of_release_0_3_count_as_unedited(context):
         folder.init("--hosts=a,b,c")  # for its certificates
         for name, text in released.items():
             (folder.path / "out" / name).write_text(text)
+        for path in folder.path.glob("out/*/common.conf"):
+            path.unlink()
         said = folder.init("--rotate=all") + folder.init("--add-host=d")
         said += folder.init("--remove-host=a")
         assert not holders(folder, "keys_without_quorum") and holders(folder, "rclone()")
         said += folder.init("--add-region=west", "--hosts=e,f,g")
         assert "edited" not in said and "First upgrade" in said and not holders(folder, "cipher")
         assert_valid(folder)
+        said += folder.init("--renew")
+        assert "common.conf" not in said and not holders(folder, "common.conf")
+        assert "edited" not in folder.init("--update")
+        assert holders(folder, 'include? "common.conf"') == {f"out/{host}/holdwater.conf" for host in "bcdefg"}
+        assert_valid(folder)
+
+
+@test()
+def the_files_of_release_0_4_count_as_unedited(context):
+    released = json.loads(Path(__file__).with_name("init_0.4.0.json").read_text())
+    with Folder(context) as folder:
+        folder.init("--hosts=a,b,c")  # for its certificates
+        for path in folder.path.glob("out/*/common.conf"):
+            path.unlink()
+        for name, text in released.items():
+            (folder.path / "out" / name).write_text(text)
+        said = "".join(map(folder.init, ("--renew", "--rotate=all", "--add-host=d", "--remove-host=a")))
+        assert "edited" not in said and "common.conf" not in said
+        assert holders(folder, 'holdwater_cluster: "holdwater"') == {"out/operator/prometheus.yml"}
+        assert_valid(folder)
+        edit(folder, "b/holdwater.conf", "console: on", "console: off")
+        write_common(folder, OFFSITE)
+        assert "b/holdwater.conf was edited" in folder.init("--update")
+        assert holders(folder, 'include "common.conf"') == {"out/b/holdwater.conf.new", "out/c/holdwater.conf", "out/d/holdwater.conf"}
+        assert_valid(folder)
+
+
+@test()
+def one_edit_reaches_all_hosts_and_those_that_are_added_later(context):
+    with Folder(context) as folder:
+        folder.init("--hosts=a,b,c")
+        text = OFFSITE + "buckets: [uploads]\nwebsocket { port: 8443, tls: $CERTIFICATES }\n"
+        for encoding in "utf-16", "utf-8-sig", "utf-8":
+            write_common(folder, text.replace("\n", "\r\n"), encoding)
+            assert "holdwater.conf common.conf" in folder.init("--update")
+            assert_valid(folder)
+        leaked = settings(folder)["monitor_token"]
+        write_common(folder, text + f"# The token is {leaked}\n")
+        said = folder.init("--add-host=d") + folder.init("--rotate=all") + folder.init("--add-region=west", "--hosts=e,f,g")
+        assert "edited" not in said and not holders(folder, leaked)
+        assert holders(folder, "uploads]") == {f"out/{part}/common.conf" for part in (*"abcdefg", "operator")}
+        assert holders(folder, "/var/backups") == {"out/operator/init.json"}
+        assert_valid(folder)
+
+        write_common(folder, 'backup { to: "/mnt/backups" }')
+        assert "ReadWritePaths=-/mnt/backups" in folder.init("--update")
+        assert "ReadWritePaths" not in folder.init("--update")
+        assert "ReadWritePaths=-/mnt/backups" in folder.init("--add-host=h", "--region=west")
+        write_common(folder, "")
+        folder.init("--update")
+        assert len(holders(folder, 'to: "/var/backups/holdwater"')) == 8
+        (folder.path / "out/a/common.conf").unlink()
+        assert_valid(folder)
+
+
+@test()
+def a_common_file_that_would_not_work_changes_nothing(context):
+    refusals = {
+        "\nbuckets: [a": "common.conf:2",
+        "\nJetStream { max_file_store: 1GB }": 'common.conf:2: each host\'s holdwater.conf has "JetStream"',
+        "backup { every: 1h }": 'needs "to"',
+        'backup { to: "/mnt/$(id)" }': "absolute path",
+        'backup { to: "/var/lib/holdwater/b" }': "outside",
+    }
+    with Folder(context) as folder:
+        folder.init("--hosts=a,b,c")
+        for text, answer in refusals.items():
+            write_common(folder, text)
+            before = folder.files()
+            assert answer in folder.init("--update", code=2) and folder.files() == before, text
+        write_common(folder, "backup { to: $TARGET }")
+        folder.init("--update")
+        edit(folder, "b/common.conf", "TARGET", "MINE")
+        assert "only a copy" in folder.init("--update", code=2) and holders(folder, "MINE")
+        (folder.path / "out/operator/common.conf").unlink()
+        assert "cannot read out/operator/common.conf" in folder.init("--add-host=d", code=2)
 
 
 class Hosts(contextlib.ExitStack):

@@ -93,7 +93,7 @@ def init_writes_private_files_that_are_valid_anywhere(context):
         assert len(secrets) == 10 and not any(text in said for text in [*secrets, "not off site"])
         moved = (folder.path / "out").rename(folder.path / "it's moved")
         for host, kind in hosts.items():
-            assert sorted(os.listdir(moved / host)) == ["backup-ca.pem", "ca.pem", "holdwater.conf", "server.key", "server.pem"]
+            assert sorted(os.listdir(moved / host)) == ["backup-ca.pem", "ca.pem", "common.conf", "holdwater.conf", "server.key", "server.pem"]
             assert re.fullmatch(".* is valid .*\n", folder.run(context.binary, "-t", "-c", moved / host / "holdwater.conf"))
             folder.run("openssl", "verify", "-x509_strict", "-CAfile", moved / "operator/ca.pem", f"-verify_{kind}", host, moved / host / "server.pem")
         plain = moved / "a/plain.conf"

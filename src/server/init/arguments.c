@@ -68,11 +68,10 @@ static void trim_slashes(Slice *path) {
 }
 
 static InitAction action_of(const Arguments *given) {
-    static const char *const flags[INIT_ACTIONS] = {[INIT_ADD_HOST] = "add-host",
-                                                    [INIT_REMOVE_HOST] = "remove-host",
-                                                    [INIT_ADD_REGION] = "add-region",
-                                                    [INIT_ROTATE] = "rotate",
-                                                    [INIT_RENEW] = "renew"};
+    static const char *const flags[INIT_ACTIONS] = {
+        [INIT_ADD_HOST] = "add-host",     [INIT_REMOVE_HOST] = "remove-host",
+        [INIT_ADD_REGION] = "add-region", [INIT_ROTATE] = "rotate",
+        [INIT_RENEW] = "renew",           [INIT_UPDATE] = "update"};
 
     for (InitAction action = INIT_ADD_HOST; action < INIT_ACTIONS; action++)
         if (flag_is_given(given, flags[action]))

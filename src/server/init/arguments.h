@@ -11,6 +11,7 @@ typedef enum InitAction {
     INIT_ADD_REGION,
     INIT_ROTATE,
     INIT_RENEW,
+    INIT_UPDATE,
     INIT_ACTIONS
 } InitAction;
 

@@ -97,7 +97,7 @@ static Slice with_edited_secrets(const Init *init, Slice text) {
     return text;
 }
 
-static Slice with_rotated_secrets(const Init *init, Slice text) {
+Slice init_with_rotated_secrets(const Init *init, Slice text) {
     for (InitSecret secret = 0; text.len && secret < INIT_SECRETS; secret++) {
         if (!secret_set_has(init->rotated, secret))
             continue;
@@ -126,14 +126,14 @@ static Status read_rotated(Init *init, Slice part, const char *name, Slice *out_
     const Status status = init_folder_read_optional(
         &init->folder, init_folder_path(&init->folder, part, name), out_text);
     if (status == OK)
-        *out_text = with_rotated_secrets(init, *out_text);
+        *out_text = init_with_rotated_secrets(init, *out_text);
     return status;
 }
 
 /* Puts text, and clears both texts. */
 static Status put_text(Init *init, Slice part, const char *name) {
     const char *new_name = init_text(init->arena, "%s.new", name).ptr;
-    const Slice old_text = with_rotated_secrets(init, buf_slice(&init->old_text));
+    const Slice old_text = init_with_rotated_secrets(init, buf_slice(&init->old_text));
     const Slice text = buf_slice(&init->text);
     Slice found, unmerged;
 
@@ -200,6 +200,7 @@ Status init_put_files(Init *init) {
     path_write_absolute(&init->text, init->folder.path);
     settings->operator_dir = init_text(init->arena, "%s/operator", buf_text(&init->text));
     settings->has_rclone = true;
+    settings->texts_version = INIT_TEXTS_WITH_CLUSTER_LABEL;
     buf_clear(&init->text);
     for (size_t i = 0; i < settings->host_count; i++)
         if (put_host(init, i) != OK)

@@ -24,6 +24,7 @@ typedef struct Init {
 /* A secret that was changed by hand may have leaked, so no further file gets the old one. Fails if
  * a secret that is to be rotated cannot be found. */
 MUST_CHECK Status init_read_edited_secrets(Init *init);
+Slice init_with_rotated_secrets(const Init *init, Slice text);
 MUST_CHECK Status init_put_certificate(Init *init, Slice host);
 /* An edited file gets rotated secrets in place. For other changes a new version goes beside it. */
 MUST_CHECK Status init_put_files(Init *init);

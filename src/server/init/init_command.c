@@ -7,7 +7,7 @@
 #include "server/command/store_key.h"
 #include "server/config/options.h"
 #include "server/config/s3_address.h"
-#include "server/init/files.h"
+#include "server/init/common_conf.h"
 #include "server/init/next_steps.h"
 #include "server/init/templates.h"
 
@@ -67,6 +67,15 @@ static Status check_backup_block(Init *init) {
     return status;
 }
 
+static Status put_files(Init *init) {
+    Slice common = {0};
+    if (init_common_read(init, &common) != OK ||
+        init_settings_check(&init->settings, init->arena, &init->error) != OK ||
+        init_common_put(init, common) != OK)
+        return ERR_SYNTAX;
+    return init_put_files(init);
+}
+
 static Status create(Init *init) {
     InitSettings *settings = &init->settings;
     *settings = init->arguments.settings;
@@ -93,7 +102,7 @@ static Status create(Init *init) {
     init_folder_put(&init->folder, INIT_OPERATOR, "store-key",
                     init_text(init->arena, "%.*s\n", SLICE_ARG(settings->store_key)));
     next_steps_write_created(&init->report, settings, init->folder.path);
-    return init_put_files(init);
+    return put_files(init);
 }
 
 /* Reads what an earlier run wrote. */
@@ -119,7 +128,17 @@ static Status put_changes(Init *init) {
     if (init_settings_check(&init->settings, init->arena, &init->error) != OK ||
         init_read_edited_secrets(init) != OK)
         return ERR_SYNTAX;
-    return init_put_files(init);
+    if (put_files(init) != OK)
+        return ERR_IO;
+    next_steps_write_backup_folder(&init->report, &init->settings, &init->before);
+    return OK;
+}
+
+static Status update(Init *init) {
+    if (put_changes(init) != OK)
+        return ERR_IO;
+    next_steps_write_updated(&init->report, &init->settings, init->folder.path, &init->before);
+    return OK;
 }
 
 static Status add_hosts(Init *init) {
@@ -199,7 +218,8 @@ static Status run(Init *init) {
                                                             [INIT_REMOVE_HOST] = remove_hosts,
                                                             [INIT_ADD_REGION] = add_region,
                                                             [INIT_ROTATE] = rotate,
-                                                            [INIT_RENEW] = renew};
+                                                            [INIT_RENEW] = renew,
+                                                            [INIT_UPDATE] = update};
     const InitAction action = init->arguments.action;
     if (path_check_local(init->arguments.out, &init->error) != OK)
         return ERR_SYNTAX;

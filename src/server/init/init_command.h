@@ -1,5 +1,5 @@
-/* `holdwater init`: writes the files of a new cluster, or changes its hosts, regions, secrets or
- * certificates. It contacts nobody. */
+/* `holdwater init`: writes the files of a new cluster, or changes its hosts, regions, settings,
+ * secrets or certificates. It contacts nobody. */
 #pragma once
 
 #include "cli/arguments.h"

@@ -20,6 +20,10 @@ static void write_copy(Buf *out, Slice dir, const char *files, const char *actio
                files, action);
 }
 
+static const char *config_files(const InitSettings *settings) {
+    return settings->common_digest.len ? "holdwater.conf " INIT_COMMON : "holdwater.conf";
+}
+
 static void end_loop_with_copy(Buf *out, Slice dir, const char *files, const char *action) {
     write_copy(out, dir, files, action);
     buf_append_lit(out, "    done\n\n");
@@ -68,10 +72,14 @@ static void write_folder_setup(Buf *out, Slice path, bool is_store) {
                SLICE_ARG(path));
 }
 
+static bool has_chosen_backup_folder(const InitSettings *settings) {
+    return !init_backs_up_to_s3(settings) &&
+           !slice_equal(init_backup_target(settings), LIT(INIT_BACKUP_DIR));
+}
+
 static bool has_chosen_folder(const InitSettings *settings) {
     return !slice_equal(settings->store_dir, LIT(INIT_STORE_DIR)) ||
-           (!init_backs_up_to_s3(settings) &&
-            !slice_equal(settings->backup_to, LIT(INIT_BACKUP_DIR)));
+           has_chosen_backup_folder(settings);
 }
 
 static void write_start(Buf *out, const InitSettings *settings, Slice dir, size_t from) {
@@ -92,7 +100,7 @@ static void write_start(Buf *out, const InitSettings *settings, Slice dir, size_
     begin_loop(out, settings, from, settings->host_count);
     write_folder_setup(out, settings->store_dir, true);
     if (!init_backs_up_to_s3(settings))
-        write_folder_setup(out, settings->backup_to, false);
+        write_folder_setup(out, init_backup_target(settings), false);
     end_loop_with_copy(out, dir, ".", "restart");
     if (has_chosen_folder(settings))
         buf_append_lit(out, "The systemd unit hides home and temporary folders from the server. If "
@@ -125,7 +133,7 @@ void next_steps_write_created(Buf *out, const InitSettings *settings, Slice dir)
     write_start(out, settings, dir, 0);
     buf_append_lit(out, "Point holdwater, nats and aws at the cluster, and check it:\n\n    . ");
     template_write_word(out, dir);
-    buf_append_lit(out, "/operator/env.sh\n    holdwater status\n    holdwater backup "
+    buf_append_lit(out, "/operator/env.sh\n    holdwater status --wait\n    holdwater backup "
                         "--cluster\n\nThe console is at https://");
     url_write_address(out, settings->hosts[0], (unsigned)settings->monitor_port);
     buf_printf(out,
@@ -138,12 +146,13 @@ void next_steps_write_created(Buf *out, const InitSettings *settings, Slice dir)
         buf_append_lit(out,
                        "These backups are not off site: unless that folder is a remote mount, they "
                        "are lost with\n"
-                       "their host. For off-site backups, use --backup-to s3://BUCKET/PREFIX.\n");
+                       "their host. For off-site backups, use --backup-to s3://BUCKET/PREFIX, or\n"
+                       "a backup block in operator/" INIT_COMMON ".\n");
 }
 
 void next_steps_write_added(Buf *out, const InitSettings *settings, Slice dir, size_t old_count) {
     write_start(out, settings, dir, old_count);
-    write_update(out, settings, dir, old_count, "holdwater.conf",
+    write_update(out, settings, dir, old_count, config_files(settings),
                  old_count == 1 ? "restart" : "reload");
     buf_append_lit(out, "Give Prometheus the new targets in operator/prometheus.yml.\n");
     if (old_count == 1)
@@ -190,7 +199,7 @@ void next_steps_write_removed(Buf *out, const InitSettings *settings, Slice dir,
     buf_append_lit(
         out,
         "If that does not find it, it is the meta leader: first run `server cluster step-down`.\n");
-    write_update(out, settings, dir, settings->host_count, "holdwater.conf", "reload");
+    write_update(out, settings, dir, settings->host_count, config_files(settings), "reload");
     buf_printf(out,
                "Delete the host's folder in %.*s, and give Prometheus the targets in "
                "operator/prometheus.yml.\n"
@@ -199,12 +208,13 @@ void next_steps_write_removed(Buf *out, const InitSettings *settings, Slice dir,
 }
 
 /* A reload opens no port. */
-static void write_rolling_restart(Buf *out, const InitSettings *before, Slice dir) {
+static void write_rolling_restart(Buf *out, const InitSettings *before, Slice dir,
+                                  const char *files) {
     if (init_is_local(before))
         return buf_append_lit(out, "Restart the running servers one by one.\n");
     buf_append_lit(out, "Restart the running servers one by one with their new files:\n");
     begin_loop(out, before, 0, before->host_count);
-    write_copy(out, dir, "holdwater.conf", "restart");
+    write_copy(out, dir, files, "restart");
     buf_append_lit(
         out,
         "      timeout 600 sh -c 'until sleep 3 && holdwater healthcheck \"$0\"; do :; done' \\\n"
@@ -224,9 +234,9 @@ void next_steps_write_region(Buf *out, const InitSettings *settings, Slice dir,
     buf_printf(out, "Open port %lld between all hosts, and to nobody else.\n",
                (long long)settings->gateway_port);
     if (before->host_region_count)
-        write_update(out, settings, dir, before->host_count, "holdwater.conf", "reload");
+        write_update(out, settings, dir, before->host_count, config_files(settings), "reload");
     else
-        write_rolling_restart(out, before, dir);
+        write_rolling_restart(out, before, dir, config_files(settings));
     write_start(out, settings, dir, before->host_count);
     buf_append_lit(
         out, "New streams get a read replica in each other region. For each existing one, run\n"
@@ -237,6 +247,35 @@ void next_steps_write_region(Buf *out, const InitSettings *settings, Slice dir,
                "operator/nats-app-%.*s.json and the AWS profile %.*s.\n"
                "Give Prometheus the new targets in operator/prometheus.yml.\n",
                SLICE_ARG(region), SLICE_ARG(region));
+}
+
+static bool has_new_backup_target(const InitSettings *settings, const InitSettings *before) {
+    return !slice_equal(init_backup_target(settings), init_backup_target(before));
+}
+
+void next_steps_write_backup_folder(Buf *out, const InitSettings *settings,
+                                    const InitSettings *before) {
+    if (!has_new_backup_target(settings, before) || !has_chosen_backup_folder(settings) ||
+        init_is_local(settings))
+        return;
+    buf_append_lit(out, "In the shell of env.sh, let the running servers write to the new backup "
+                        "folder. This restarts them:\n");
+    begin_loop(out, before, 0, before->host_count);
+    write_folder_setup(out, init_backup_target(settings), false);
+    buf_append_lit(
+        out,
+        "      holdwater status --wait && ssh $host sudo systemctl restart holdwater || break\n"
+        "    done\n\n");
+}
+
+void next_steps_write_updated(Buf *out, const InitSettings *settings, Slice dir,
+                              const InitSettings *before) {
+    buf_append_lit(out, "Each host's folder has a copy of operator/" INIT_COMMON ".\n");
+    write_update(out, settings, dir, settings->host_count, config_files(settings), "reload");
+    buf_append_lit(out, "If a change needs a restart, the server's log says so.\n");
+    if (has_new_backup_target(settings, before))
+        buf_append_lit(out, "Prove the new target with `holdwater backup --cluster`. The earlier "
+                            "backups stay where they are.\n");
 }
 
 void next_steps_write_rotated(Buf *out, const InitSettings *settings, Slice dir,
@@ -251,7 +290,7 @@ void next_steps_write_rotated(Buf *out, const InitSettings *settings, Slice dir,
     buf_append_lit(
         out,
         "The files have new secrets. The old ones work on each server until it is reloaded.\n");
-    write_update(out, settings, dir, settings->host_count, "holdwater.conf", "reload");
+    write_update(out, settings, dir, settings->host_count, config_files(settings), "reload");
     buf_append_lit(out, "`holdwater status` warns while the servers' logins differ.\n");
     for (InitSecret secret = 0; secret < INIT_SECRETS; secret++)
         if (secret_set_has(rotated, secret))

@@ -53,6 +53,9 @@ static const JsonField rows[] = {
     OPTIONAL_ROW(store_key, STRING),
     OPTIONAL_ROW(has_keys_without_quorum, BOOL),
     OPTIONAL_ROW(has_rclone, BOOL),
+    OPTIONAL_ROW(texts_version, INT),
+    OPTIONAL_ROW(common_digest, STRING),
+    OPTIONAL_ROW(common_backup_to, STRING),
 };
 static const JsonSchema schema = JSON_SCHEMA("settings", rows);
 
@@ -197,8 +200,12 @@ bool init_is_local(const InitSettings *settings) {
     return is_loopback(settings->hosts[0]);
 }
 
+Slice init_backup_target(const InitSettings *settings) {
+    return settings->common_backup_to.len ? settings->common_backup_to : settings->backup_to;
+}
+
 bool init_backs_up_to_s3(const InitSettings *settings) {
-    return slice_starts_with(settings->backup_to, LIT("s3://"));
+    return slice_starts_with(init_backup_target(settings), LIT("s3://"));
 }
 
 static bool is_label(Slice label) {
@@ -331,19 +338,31 @@ static Status check_folder(const char *flag, Slice path, Buf *error) {
                      flag);
 }
 
+static Status check_backup_folder(const InitSettings *settings, const char *source, Arena *arena,
+                                  Buf *error) {
+    const Slice folder = init_backup_target(settings);
+    if (check_folder(source, folder, error) != OK)
+        return ERR_SYNTAX;
+    if (slice_starts_with(init_text(arena, "%.*s/", SLICE_ARG(folder)),
+                          init_text(arena, "%.*s/", SLICE_ARG(settings->store_dir))))
+        return init_fail(error, "%s must be outside the store's folder", source);
+    return OK;
+}
+
 static Status check_backup(const InitSettings *settings, Arena *arena, Buf *error) {
+    if (settings->common_backup_to.len)
+        return init_backs_up_to_s3(settings)
+                   ? OK
+                   : check_backup_folder(settings, "\"to\" in operator/" INIT_COMMON, arena, error);
     if (init_backs_up_to_s3(settings))
         return settings->backup_access_key.len && settings->backup_secret_key.len
                    ? OK
                    : init_fail(error, "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to a key "
                                       "that may write to the backup bucket");
-    if (check_folder("--backup-to", settings->backup_to, error) != OK)
+    if (check_backup_folder(settings, "--backup-to", arena, error) != OK)
         return ERR_SYNTAX;
     if (settings->backup_endpoint.len || settings->backup_region.len || settings->backup_ca.len)
         return init_fail(error, "an endpoint, region or CA needs --backup-to s3://BUCKET/PREFIX");
-    if (slice_starts_with(init_text(arena, "%.*s/", SLICE_ARG(settings->backup_to)),
-                          init_text(arena, "%.*s/", SLICE_ARG(settings->store_dir))))
-        return init_fail(error, "--backup-to must be outside the store's folder");
     return OK;
 }
 

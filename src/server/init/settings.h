@@ -11,6 +11,10 @@
 #define INIT_BACKUP_DIR "/var/backups/holdwater"
 
 #define INIT_S3_KEY_ID "app-s3"
+#define INIT_COMMON    "common.conf"
+
+/* Files of an earlier version must still count as unedited, so their texts are kept too. */
+enum { INIT_TEXTS_OF_0_4, INIT_TEXTS_WITH_CLUSTER_LABEL };
 
 typedef struct InitSettings {
     Slice name, operator_dir, store_dir;
@@ -29,6 +33,9 @@ typedef struct InitSettings {
     Slice store_key; /* empty for a cluster that release 0.3 has set up */
     /* Release 0.3 wrote neither of these, and its files must still count as unedited. */
     bool has_keys_without_quorum, has_rclone;
+    int64_t texts_version;  /* of the operator's files */
+    Slice common_digest;    /* of the hosts' copies of common.conf; empty: they have none */
+    Slice common_backup_to; /* empty unless that file has the backup block */
 } InitSettings;
 
 /* Writes the sentence and returns ERR_SYNTAX. */
@@ -57,4 +64,6 @@ bool init_has_several_regions(const InitSettings *settings);
 Slice init_server_name(const InitSettings *settings, size_t host_at);
 /* Whether the hosts are loopback addresses, and so share this machine. */
 bool init_is_local(const InitSettings *settings);
+/* From common.conf, or else from --backup-to. */
+Slice init_backup_target(const InitSettings *settings);
 bool init_backs_up_to_s3(const InitSettings *settings);

@@ -133,6 +133,37 @@ static void write_gateway(Buf *out, const InitSettings *settings, size_t host_at
     buf_append_lit(out, "  ]\n}\n");
 }
 
+const char TEMPLATE_COMMON[] = "# Settings for all hosts. Edit operator/common.conf, and run "
+                               "`holdwater init --update`, which\n"
+                               "# copies it to each host's folder. What holdwater.conf sets cannot "
+                               "be set here, except backup.\n"
+                               "\n"
+                               "# The servers create these buckets if they are missing.\n"
+                               "# buckets: [\n"
+                               "#   { name: uploads, kind: objects }\n"
+                               "#   { name: settings, kind: kv, history: 5 }\n"
+                               "# ]\n"
+                               "\n"
+                               "# With this block, init takes its own out of each holdwater.conf.\n"
+                               "# backup {\n"
+                               "#   to: \"s3://backups/holdwater\"\n"
+                               "#   endpoint: \"https://s3.example\"\n"
+                               "#   access_key: \"...\"\n"
+                               "#   secret_key: \"...\"\n"
+                               "#   every: \"15m\"\n"
+                               "#   keep: \"14d\"\n"
+                               "# }\n";
+
+/* A script may copy only the files of an earlier release. Its servers must start, but never without
+ * their backup block. */
+static void write_include(Buf *out, const InitSettings *settings) {
+    if (settings->common_digest.len)
+        buf_printf(out,
+                   "# Settings for all hosts: a copy of operator/" INIT_COMMON ".\n"
+                   "include%s \"" INIT_COMMON "\"\n\n",
+                   settings->common_backup_to.len ? "" : "?");
+}
+
 void template_write_config(Buf *out, const InitSettings *settings, size_t host_at) {
     const Slice host = settings->hosts[host_at], listen = listen_host(settings, host);
     buf_append_lit(out,
@@ -143,8 +174,9 @@ void template_write_config(Buf *out, const InitSettings *settings, size_t host_a
                         "  key_file: \"{config_dir}/server.key\"\n"
                         "  ca_file: \"{config_dir}/ca.pem\"\n"
                         "  timeout: 10\n"
-                        "}\n\n"
-                        "# Clients. Their passwords are in operator/cluster.json.\n");
+                        "}\n\n");
+    write_include(out, settings);
+    buf_append_lit(out, "# Clients. Their passwords are in operator/cluster.json.\n");
     write_address(out, "listen", listen, settings->client_port);
     write_address(out, "client_advertise", host, settings->client_port);
     buf_printf(out,
@@ -164,7 +196,8 @@ void template_write_config(Buf *out, const InitSettings *settings, size_t host_a
                "  keys: [{ id: " INIT_S3_KEY_ID ", secret: \"%.*s\", user: app }]\n}\n",
                SLICE_ARG(settings->s3_secret));
     write_jetstream(out, settings, host_at);
-    template_write_backup(out, settings);
+    if (settings->common_backup_to.len == 0)
+        template_write_backup(out, settings);
     if (settings->host_count > 1)
         write_cluster(out, settings, host_at);
     if (settings->host_region_count)
@@ -276,6 +309,11 @@ static void write_prometheus_job(Buf *out, const InitSettings *settings) {
                SLICE_ARG(settings->name));
     write_urls(out, settings, ALL_REGIONS, "", settings->monitor_port, "\", \"");
     buf_append_lit(out, "]\n");
+    if (settings->texts_version >= INIT_TEXTS_WITH_CLUSTER_LABEL)
+        buf_printf(out,
+                   "        # The alerts find a server that cannot be scraped by this label.\n"
+                   "        labels: { holdwater_cluster: \"%.*s\" }\n",
+                   SLICE_ARG(settings->name));
 }
 
 static void write_token(Buf *out, const InitSettings *settings) {

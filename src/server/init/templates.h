@@ -12,6 +12,9 @@ typedef struct OperatorFile {
 /* Ends with a NULL name. */
 extern const OperatorFile OPERATOR_FILES[];
 
+/* operator/common.conf, before the operator writes to it. */
+extern const char TEMPLATE_COMMON[];
+
 void template_write_config(Buf *out, const InitSettings *settings, size_t host_at);
 void template_write_backup(Buf *out, const InitSettings *settings);
 void template_write_settings(Buf *out, const InitSettings *settings);
