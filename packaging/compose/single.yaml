@@ -2,6 +2,7 @@
 services:
   holdwater:
     image: ${HOLDWATER_IMAGE:-holdwater}
+    entrypoint: [sh, -e, /etc/holdwater/start]
     restart: unless-stopped
     stop_grace_period: 1m
     cap_drop: [ALL]
@@ -9,6 +10,8 @@ services:
       APP_PASSWORD: ${APP_PASSWORD:?set it in .env}
       SYS_PASSWORD: ${SYS_PASSWORD:?set it in .env}
       MONITOR_TOKEN: ${MONITOR_TOKEN:?set it in .env}
+      # Encrypts the store and its backups. No restore works without it.
+      STORE_KEY:
       # Created if they are missing: see "Buckets" in docs/reference/configuration.md.
       HOLDWATER_BUCKETS: |
         { name: uploads, kind: objects }

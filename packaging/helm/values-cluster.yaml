@@ -9,6 +9,8 @@ container:
     SYS_PASSWORD: {valueFrom: {secretKeyRef: {name: holdwater, key: SYS_PASSWORD}}}
     ROUTE_PASSWORD: {valueFrom: {secretKeyRef: {name: holdwater, key: ROUTE_PASSWORD}}}
     MONITOR_TOKEN: {valueFrom: {secretKeyRef: {name: holdwater, key: MONITOR_TOKEN}}}
+    # Encrypts the store and its backups. No restore works without it.
+    STORE_KEY: {valueFrom: {secretKeyRef: {name: holdwater, key: STORE_KEY, optional: true}}}
     BACKUP_TO: {valueFrom: {secretKeyRef: {name: holdwater, key: BACKUP_TO}}}
     AWS_ENDPOINT_URL: {valueFrom: {secretKeyRef: {name: holdwater, key: AWS_ENDPOINT_URL}}}
     AWS_REGION: {valueFrom: {secretKeyRef: {name: holdwater, key: AWS_REGION}}}
@@ -18,6 +20,12 @@ container:
     NATS_USER: sys
     NATS_PASSWORD: {valueFrom: {secretKeyRef: {name: holdwater, key: SYS_PASSWORD}}}
   merge:
+    # The server refuses an empty key, so it gets the option only with one.
+    command:
+      - sh
+      - -ec
+      - echo "${STORE_KEY:+key = \$STORE_KEY}" >/var/run/nats/store-key.conf; exec holdwater "$@"
+      - start
     # Six hours: /healthz also waits for rebuilds, and for replicas that catch up.
     startupProbe: {failureThreshold: 2160}
     securityContext:
@@ -44,6 +52,8 @@ config:
         size: 10Gi
     merge:
       min_replicas: 3
+      # The chart's own $include has no form for a file that the reloader's container may lack.
+      cipher: << aes, include? '/var/run/nats/store-key.conf' >>
   merge:
     accounts:
       APP:
@@ -73,6 +83,27 @@ podTemplate:
         runAsGroup: 10001
         fsGroup: 10001
         fsGroupChangePolicy: OnRootMismatch
+
+# Only where the Prometheus operator is installed.
+extraResources:
+  - $tplYamlSpread: |
+      {{- if .Capabilities.APIVersions.Has "monitoring.coreos.com/v1" }}
+      - apiVersion: monitoring.coreos.com/v1
+        kind: PodMonitor
+        metadata:
+          name: {{ include "nats.fullname" $ }}-metrics
+          namespace: {{ include "nats.namespace" $ }}
+        spec:
+          selector:
+            matchLabels: {{- include "nats.selectorLabels" $ | nindent 8 }}
+          podMetricsEndpoints:
+            - port: monitor
+              authorization:
+                credentials: {name: holdwater, key: MONITOR_TOKEN}
+              # The alerts find a server that cannot be scraped by this label.
+              relabelings:
+                - {targetLabel: holdwater_cluster, replacement: {{ include "nats.fullname" $ | quote }}}
+      {{- end }}
 
 natsBox:
   container:

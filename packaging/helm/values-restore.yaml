@@ -9,5 +9,12 @@ podTemplate:
     - {op: copy, from: /spec/containers/0/volumeMounts, path: /spec/initContainers/0/volumeMounts}
     - {op: copy, from: /spec/containers/0/securityContext, path: /spec/initContainers/0/securityContext}
     - op: add
+      path: /spec/initContainers/0/command
+      value:
+        - sh
+        - -ec
+        - echo "${STORE_KEY:+key = \$STORE_KEY}" >/var/run/nats/store-key.conf; exec holdwater "$@"
+        - start
+    - op: add
       path: /spec/initContainers/0/args
       value: [restore, -c, /etc/nats-config/nats.conf, --if-empty]

@@ -29,6 +29,9 @@ promExporter:
 podTemplate:
   merge:
     metadata:
+      # The alerts find a server that cannot be scraped by this label.
+      labels:
+        holdwater_cluster: holdwater
       annotations:
         prometheus.io/scrape: "true"
         prometheus.io/port: "8222"

@@ -43,15 +43,16 @@ mount -t proc proc proc; mount --bind /dev/null dev/null; exec "$@" """
 class Container:
     all = []
 
-    def __init__(self, host, arguments, env=None, volumes=("/data",)):
+    def __init__(self, host, arguments, env=None, volumes=("/data",), entry=None):
         Container.all.append(self)
-        self.process = None
+        self.process, self.entry = None, entry or json.loads(IMAGE["ENTRYPOINT"])
         self.machine, self.root, self.arguments = Machine(len(Container.all)), Path(host).absolute(), arguments
         self.env = {"PATH": PATH, **dict([IMAGE["ENV"].split("=")]), **(env or {})}
         with open("hosts", "a") as hosts:
             hosts.write(f"{self.machine.address} {host}\n")
-        for folder in "/usr", "/proc", "/etc", "/dev", *volumes:
+        for folder in "/usr", "/proc", "/etc", "/dev", "/tmp", *volumes:
             self.path(folder).mkdir(parents=True)
+        self.path("/tmp").chmod(0o1777)
         for volume in volumes if USER else ():
             os.chown(self.path(volume), *map(int, USER.split(":")))
         for file in "/etc/hosts", "/dev/null":
@@ -68,7 +69,7 @@ class Container:
 
     def start(self, user=USER, expected=(), arguments=None):
         words = [*self.machine.prefix, "unshare", "--mount", "--pid", "--fork", "--kill-child", "sh", "-ec", MOUNT, "-"]
-        words += [*self.chroot(user), *json.loads(IMAGE["ENTRYPOINT"]), *(arguments or self.arguments)]
+        words += [*self.chroot(user), *self.entry, *(arguments or self.arguments)]
         self.process = processes.Process(words, f"{self.root}.log", expected, cwd=self.root, env=self.env)
         return self
 
@@ -125,6 +126,13 @@ def use(containers, password):
     assert containers[-1].s3(password).get_object(Bucket="photos", Key="a")["Body"].read() == b"cat"
 
 
+def content_of(path):
+    try:
+        return path.read_bytes()
+    except (IsADirectoryError, FileNotFoundError):  # a running server replaces files
+        return b""
+
+
 def start_and_use(containers):
     for container in containers:
         container.start()
@@ -147,6 +155,8 @@ def start_and_use(containers):
     until(is_backed_up, lambda: seen[-1])
     done = first.run("holdwater", "backup", "--verify", "-c", first.arguments[1])
     assert done.returncode == 0, done
+    files = [file for each in Container.all for top in ("/data", "/backup") for file in each.path(top).rglob("*")]
+    assert any(b"$KV.config.color" in content_of(file) for file in files) == ("STORE_KEY" not in first.env)
 
 
 def lose_and_restore(commands):
@@ -183,14 +193,15 @@ def trial():
 
 
 def compose(name):
-    Path("env").write_text("".join(f"{key}={value}\n" for key, value in SECRETS.items()))
+    """The single server has a .env from before there was a STORE_KEY."""
+    Path("env").write_text("".join(f"{key}={value}\n" for key, value in SECRETS.items() if (key, name) != ("STORE_KEY", "single")))
     words = ["docker-compose", "--env-file", Path("env").absolute(), "-f", ROOT / f"packaging/compose/{name}.yaml", "config"]
     checks = {}
     for host, service in yaml.safe_load(subprocess.check_output(words, env={"PATH": os.environ["PATH"]}))["services"].items():
         # Compose 1 prints "source:target:mode".
         mounts = dict(each.split(":")[:2] if isinstance(each, str) else (each["source"], each["target"]) for each in service["volumes"])
         env = {key: value for key, value in service["environment"].items() if value is not None}
-        container = Container(host, service["command"], env, mounts.values())
+        container = Container(host, service["command"], env, mounts.values(), service["entrypoint"])
         for source in filter(os.path.isabs, mounts):
             shutil.copytree(source, container.path(mounts[source]), dirs_exist_ok=True)
         checks[container] = service["healthcheck"]["test"][1:] if "healthcheck" in service else HEALTHCHECK
@@ -207,7 +218,7 @@ def helm():
     rendered = Path(__file__).with_name("helm_rendered.yaml").read_text()
     digest = hashlib.sha256(b"".join((ROOT / f"packaging/helm/values-{name}.yaml").read_bytes() for name in ("cluster", "restore"))).hexdigest()
     assert digest in rendered, "the values have changed: run tools/render-helm"
-    config, service, pods = yaml.safe_load_all(rendered)
+    config, service, pods, monitor = yaml.safe_load_all(rendered)
     pod = pods["spec"]["template"]["spec"]
     server = pod["containers"][0]
     ports = {port["name"]: port["containerPort"] for port in server["ports"]}
@@ -229,9 +240,17 @@ def helm():
     for name in names:
         env = {variable["name"]: value(variable, name) for variable in server["env"]}
         volumes = [mount["mountPath"] for mount in server["volumeMounts"]]
-        containers.append(Container(f"{name}.{pods['spec']['serviceName']}", server["args"], env, volumes))
+        containers.append(Container(f"{name}.{pods['spec']['serviceName']}", server["args"], env, volumes, server["command"]))
         containers[-1].path(server["args"][1]).write_text(config["data"]["nats.conf"])
+    first = containers[0]
+    assert {"name": "holdwater", "key": "STORE_KEY", "optional": True} in [each.get("valueFrom", {}).get("secretKeyRef") for each in server["env"]]
+    key = first.env.pop("STORE_KEY")
+    assert first.start(expected=[0], arguments=["-t", *server["args"]]).process.wait(HANG_S) == 0
+    first.env["STORE_KEY"] = key
     start_and_use(containers)
+    (scrape,) = monitor["spec"]["podMetricsEndpoints"]
+    assert monitor["spec"]["selector"] == pods["spec"]["selector"] and scrape["relabelings"][0]["targetLabel"] == "holdwater_cluster"
+    assert first.get("/metrics", ports[scrape["port"]], Authorization="Bearer " + secret[scrape["authorization"]["credentials"]["key"]])[0] == 200
     assert {each["Key"].split("/")[1] for each in target.list_objects_v2(Bucket="backups")["Contents"]} == set(names)
     last = containers[-1]
     for probe in (server[f"{kind}Probe"]["httpGet"] for kind in ("startup", "readiness", "liveness")):
@@ -240,7 +259,7 @@ def helm():
     last.run(*server["lifecycle"]["preStop"]["exec"]["command"])
     assert last.process.wait(HANG_S) == 0
     (restore,) = pod["initContainers"]
-    assert all(restore[field] == server[field] for field in ("image", "env", "volumeMounts", "securityContext"))
+    assert all(restore[field] == server[field] for field in ("image", "command", "env", "volumeMounts", "securityContext"))
     lose_and_restore(dict.fromkeys(containers, [restore["args"]] * 2))  # it runs again when a pod is replaced
 
 

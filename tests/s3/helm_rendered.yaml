@@ -1,4 +1,4 @@
-# Written by tools/render-helm from values with the SHA-256 aada053bc826c7f06c0e868cb73c538138a5f27d8545c8dccd467e866bb34652
+# Written by tools/render-helm from values with the SHA-256 533950d88d6c98ebbd5c95f5f16c91e67ef89356d2ed3956413b0bf4659b5855
 ---
 # Source: nats/templates/config-map.yaml
 apiVersion: v1
@@ -46,6 +46,7 @@ data:
       "console": true,
       "http_port": 8222,
       "jetstream": {
+        "cipher": aes, include? '/var/run/nats/store-key.conf',
         "max_file_store": 6Gi,
         "max_memory_store": 256Mi,
         "min_replicas": 3,
@@ -138,6 +139,12 @@ spec:
       - args:
         - --config
         - /etc/nats-config/nats.conf
+        command:
+        - sh
+        - -ec
+        - echo "${STORE_KEY:+key = \$STORE_KEY}" >/var/run/nats/store-key.conf; exec
+          holdwater "$@"
+        - start
         env:
         - name: POD_NAME
           valueFrom:
@@ -192,6 +199,12 @@ spec:
             secretKeyRef:
               key: ROUTE_PASSWORD
               name: holdwater
+        - name: STORE_KEY
+          valueFrom:
+            secretKeyRef:
+              key: STORE_KEY
+              name: holdwater
+              optional: true
         - name: SYS_PASSWORD
           valueFrom:
             secretKeyRef:
@@ -273,6 +286,12 @@ spec:
         - -c
         - /etc/nats-config/nats.conf
         - --if-empty
+        command:
+        - sh
+        - -ec
+        - echo "${STORE_KEY:+key = \$STORE_KEY}" >/var/run/nats/store-key.conf; exec
+          holdwater "$@"
+        - start
         env:
         - name: POD_NAME
           valueFrom:
@@ -327,6 +346,12 @@ spec:
             secretKeyRef:
               key: ROUTE_PASSWORD
               name: holdwater
+        - name: STORE_KEY
+          valueFrom:
+            secretKeyRef:
+              key: STORE_KEY
+              name: holdwater
+              optional: true
         - name: SYS_PASSWORD
           valueFrom:
             secretKeyRef:
@@ -378,3 +403,25 @@ spec:
       resources:
         requests:
           storage: 10Gi
+---
+# Source: nats/templates/extra-resources.yaml
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: holdwater-nats-metrics
+  namespace: default
+spec:
+  podMetricsEndpoints:
+  - authorization:
+      credentials:
+        key: MONITOR_TOKEN
+        name: holdwater
+    port: monitor
+    relabelings:
+    - replacement: holdwater-nats
+      targetLabel: holdwater_cluster
+  selector:
+    matchLabels:
+      app.kubernetes.io/component: nats
+      app.kubernetes.io/instance: holdwater
+      app.kubernetes.io/name: nats
