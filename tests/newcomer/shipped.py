@@ -79,6 +79,7 @@ def pack_previous(new: Path, binary: Path, out: Path) -> None:
     for source, target in files.items():
         text = run("git", "-C", ROOT, "show", f"{release.commit}:packaging/{source}")
         (tree / target).write_text(text.replace("@bindir@", "/usr/bin").replace("@sysconfdir@", "/etc"))
+    (tree / "DEBIAN/conffiles").write_text("/etc/holdwater/holdwater.conf\n")
     control = tree / "DEBIAN/control"
     control.write_text(re.sub(r"Version: .*", f"Version: {release.name}", control.read_text()))
     (tree / "DEBIAN/md5sums").unlink()

@@ -35,7 +35,7 @@ as_sys backup --cluster
 
 : An upgrade restarts the server
 pid=$(unit MainPID)
-dpkg -i --force-confold new.deb
+dpkg -i new.deb
 [ "$(unit MainPID)" != "$pid" ]
 pid=$(unit MainPID)
 cmp /proc/"$pid"/exe /usr/bin/holdwater

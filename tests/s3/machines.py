@@ -1,14 +1,16 @@
 """Machines on which a package can be installed. Each is a mount namespace with its own /etc, /usr and /var,
-whose changes stay in memory. They share one loopback network. machine/ has their ssh, sudo and systemctl."""
+whose changes stay in memory, and has a network of its own. machine/ has their ssh, sudo and systemctl."""
 
 import os
 import subprocess
 from pathlib import Path
 
+from network import Machine, become_router, ip
+
 from server import HANG_S
 
-UNSHARE = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
 HOMES = Path("/run/machines")
+OUTSIDE = "10.0.0.1"
 STAND_INS = Path(__file__).resolve().parent / "machine"
 BOOT = """
 for top in etc usr var; do
@@ -26,20 +28,24 @@ exec cat
 
 
 class Machines:
-    """addresses: by host name. All machines trust the CA in the file `ca`."""
+    """All machines trust the CA in the file `ca`, and reach the test's own network by the name `outside`."""
 
-    def __init__(self, addresses: dict[str, str], ca: str) -> None:
-        assert os.getpid() == 1, "this must run under UNSHARE"
+    def __init__(self, names: list[str], ca: str, outside: str = "outside") -> None:
+        assert os.getpid() == 1, "this must run in new namespaces"
         os.umask(0o022)
         subprocess.run(["mount", "-t", "tmpfs", "-o", "mode=755", "tmpfs", "/run"], check=True)
         Path("/run/systemd/system").mkdir(parents=True)
+        become_router()
+        ip(f"address add {OUTSIDE}/32 dev lo")
+        self.networks = {name: Machine(number) for number, name in enumerate(names, 1)}
+        addresses = {"localhost": "127.0.0.1", outside: OUTSIDE} | {name: each.address for name, each in self.networks.items()}
         Path("/run/hosts").write_text("".join(f"{address} {name}\n" for name, address in addresses.items()))
-        self.running = [self.boot(name, ca) for name in addresses]
-        subprocess.run("mount --bind /run/hosts /etc/hosts && ip link set lo up", shell=True, check=True)
+        self.running = [self.boot(name, ca) for name in names]
+        subprocess.run(["mount", "--bind", "/run/hosts", "/etc/hosts"], check=True)
 
     def boot(self, name: str, ca: str) -> subprocess.Popen[bytes]:
         (HOMES / name).mkdir(parents=True)
-        words = ["unshare", "--mount", "sh", "-ec", BOOT, str(STAND_INS), ca]
+        words = [*self.networks[name].prefix, "unshare", "--mount", "sh", "-ec", BOOT, str(STAND_INS), ca]
         machine = subprocess.Popen(words, cwd=HOMES / name, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         assert machine.stdout and machine.stdout.readline() == b"up\n"
         return machine

@@ -12,7 +12,7 @@ from pathlib import Path
 from machines import HOMES, Machines
 from page import ROOT, blocks
 from patient import nats
-from production import ADDRESSES, HOME, HOSTS, Operator, connect, scrape
+from production import HOME, HOSTS, Operator, connect, scrape
 
 from server import until
 
@@ -47,19 +47,19 @@ async def find_everything():
 
 
 def follow_page(operator):
-    operator.run(operator.blocks[0].replace("apt-get install -y", "dpkg -i"))  # which is faster
-    pid = (HOMES / HOSTS[0] / "service.pid").read_text().strip()  # the package's server has a network of its own
+    operator.run(operator.blocks[0].code.replace("apt-get install -y", "dpkg -i"))  # which is faster
+    pid = (HOMES / HOSTS[0] / "service.pid").read_text().strip()  # the package's server listens on its host's loopback
     program = "import asyncio, one_to_three; asyncio.run(one_to_three.fill())"
     subprocess.run(["nsenter", "--net", "-t", pid, sys.executable, "-Bc", program], cwd=Path(__file__).parent, check=True)
     for _, code in blocks(ROOT / "docs/operations/one-to-three.md"):
-        operator.run(code.replace("--out cluster", "--out cluster --bind-host"))
+        operator.run(code)
     operator.run(f"ssh {HOSTS[0]} 'systemctl kill -s KILL holdwater && find /var/lib/holdwater -mindepth 1 -delete && systemctl start holdwater'")
     until(lambda: all(json.loads(page).get("cluster", {}).get("status") == "ok" for page in scrape("/clusterz")), "the new replicas")
     asyncio.run(find_everything())
 
 
 def main(_binary, folder):
-    machines = Machines({name: ADDRESSES[name] for name in (*HOSTS[:3], "laptop")}, f"{folder}/ca.pem")
+    machines = Machines([*HOSTS[:3], "laptop"], f"{folder}/ca.pem")
     shutil.copy(next(Path(folder).glob("*.deb")), HOME)
     try:
         follow_page(Operator(machines))

@@ -9,8 +9,8 @@ import shutil
 import ssl
 import sys
 import urllib.request
-from datetime import UTC, datetime
 from pathlib import Path
+from typing import NamedTuple
 
 import yaml
 from botocore.config import Config
@@ -22,30 +22,54 @@ from patient import nats
 from server import HANG_S, Server, until
 
 HOSTS = [f"n{n}.example" for n in range(1, 6)]
-ADDRESSES = {name: f"127.0.0.{n}" for n, name in enumerate([*HOSTS, "s3.example", "laptop"], 2)}
 HOME = HOMES / "laptop"
 OPERATOR = HOME / "cluster/operator"
-# The only change to the page: these hosts share a network, and the test cannot wait 15 minutes.
-CHANGE = "--backup-every 15m", "--backup-every 3s --bind-host"
+PAGE = ROOT / "docs/operations/production.md"
+FIRST_SHELL = "Install", "Write the files", "Start", "Store data"
+PROFILE = f"""PATH="{Path(sys.executable).parent}:{ROOT}/.deps:$PATH" NATS_TIMEOUT={HANG_S}s PYTHONDONTWRITEBYTECODE=1
+    AWS_EC2_METADATA_DISABLED=true"""
 PHOTO, REPORT = os.urandom(1_500_000), os.urandom(300_000)
 
 
+class Block(NamedTuple):
+    section: str
+    code: str
+
+
+def blocks_of_page():
+    """Only the commands: what a reader should see is in blocks marked as text."""
+    text, at = PAGE.read_text(), 0
+    for language, code in blocks(PAGE):
+        at = text.index(code.splitlines()[0], at + 1)
+        if language == "sh":
+            yield Block(re.findall("(?m)^## (.*)", text[:at])[-1], code)
+
+
 class Operator:
-    """Types the page's blocks in their order. Variables and functions last from one block to the next."""
+    """Types the page's blocks in their order, as they are printed. The sections of FIRST_SHELL share a shell, which
+    the test's own commands use too. Each later section has a new one."""
 
     def __init__(self, machines):
-        self.machines = machines
-        self.blocks = [code.replace(*CHANGE) for _, code in blocks(ROOT / "docs/operations/production.md")]
-        (HOME / "variables").write_text(f"""
-            PATH="{Path(sys.executable).parent}:{ROOT}/.deps:$PATH" NATS_TIMEOUT={HANG_S}s PYTHONDONTWRITEBYTECODE=1
-            AWS_EC2_METADATA_DISABLED=true AWS_ACCESS_KEY_ID=backup AWS_SECRET_ACCESS_KEY=backup-secret""")
+        self.machines, self.blocks, self.section = machines, list(blocks_of_page()), None
+        (HOME / "shell").write_text(f"{PROFILE} AWS_ACCESS_KEY_ID=backup AWS_SECRET_ACCESS_KEY=backup-secret")
 
-    def run(self, code):
-        return self.machines.run("laptop", f"set -a; . ./variables; set +a\n{code}\nexport hosts; (export -p; declare -f) >variables")
+    def run(self, code, shell="shell"):
+        return self.machines.run("laptop", f"set -a; . ./{shell}; set +a\n{code}\nexport hosts; (export -p; declare -f) >{shell}")
+
+    def run_in_section(self, code):
+        return self.run(code, "shell" if self.section in FIRST_SHELL else "new-shell")
 
     def follow(self, expected):
-        assert expected in self.blocks[0], self.blocks[0]
-        return self.run(self.blocks.pop(0))
+        section, code = self.blocks.pop(0)
+        assert expected in code, code
+        if section != self.section:
+            (HOME / "new-shell").write_text(PROFILE)
+        self.section = section
+        return self.run_in_section(code)
+
+    def follow_with_next_steps(self, expected):
+        """Also runs the commands that init prints."""
+        self.run_in_section("\n".join(re.findall("(?m)^    .*", self.follow(expected))))
 
     def wait_for_health(self):
         self.run("until holdwater status; do sleep 1; done")
@@ -66,6 +90,7 @@ def scrape(path):
     (job,) = yaml.safe_load((OPERATOR / "prometheus.yml").read_text())["scrape_configs"]
     tls = ssl.create_default_context(cafile=OPERATOR / job["tls_config"]["ca_file"])
     headers = {"Authorization": "Bearer " + (OPERATOR / job["authorization"]["credentials_file"]).read_text().strip()}
+    assert job["static_configs"][0]["labels"] == {"holdwater_cluster": "holdwater"}
     for target in job["static_configs"][0]["targets"]:
         request = urllib.request.Request(f"{job['scheme']}://{target}{path}", headers=headers)
         with urllib.request.urlopen(request, context=tls, timeout=HANG_S) as response:
@@ -152,17 +177,6 @@ async def write_through_a_failure(operator):
     operator.wait_for_health()
 
 
-def wait_for_backups():
-    """Until each server has completed one more."""
-    now = datetime.now(UTC)
-
-    def is_newer(page):
-        time = json.loads(page)["backup"].get("last_success")
-        return time and datetime.fromisoformat(time) > now
-
-    until(lambda: all(map(is_newer, scrape("/jsz"))), "scheduled backups")
-
-
 async def find_everything():
     client = await connect()
     js = client.jetstream()
@@ -191,7 +205,7 @@ async def renew(operator):
         return [float(re.search(r"(?m)^holdwater_certificate_not_after_seconds\S* (.*)", page)[1]) for page in scrape("/metrics")]
 
     client, before = await connect(allow_reconnect=False), max(expiries())
-    operator.follow("--renew")
+    operator.follow_with_next_steps("--renew")
     until(lambda: min(expiries()) > before, expiries)
     for host in HOSTS[:3]:
         new = (HOME / "cluster" / host / "server.pem").read_text()
@@ -201,43 +215,84 @@ async def renew(operator):
     await client.close()
 
 
-def follow_page(operator):
-    install = operator.blocks[0]
+def pid_of(host):
+    return (HOMES / host / "service.pid").read_text()
+
+
+def restore(operator):
+    """n1 and n2 have lost everything. n3 still has its store, on a volume of its own."""
+    operator.run("""for host in $hosts; do ssh $host systemctl kill -s KILL holdwater; done
+        for host in n1.example n2.example; do ssh $host find /var/lib/holdwater /etc/holdwater -mindepth 1 -delete; done""")
+    operator.follow("holdwater restore")
+    operator.run("ssh n3.example 'test -d /var/lib/holdwater/old.*/jetstream'")
+    said = operator.follow("systemctl start")
+    assert "hello" in said and said.count("Status:") == 1, said
+    asyncio.run(find_everything())
+
+
+def change_settings(operator):
+    operator.follow_with_next_steps("buckets:")
+    until(lambda: "sessions" in operator.run("nats kv ls || true"), "the declared bucket")
+    operator.follow_with_next_steps("backup {")
+    until(lambda: operator.run("holdwater backup --cluster || true").count("backed up to s3://offsite/") == 3, "the new target")
+    assert operator.follow("backup --cluster").count("backed up to s3://offsite/") == 3
+
+
+def upgrade(operator):
+    """To a package whose sample has changed. n3 comes from one like 0.4.0's, in which the configuration is a conffile."""
+    operator.run("""dpkg-deb -R holdwater_*.deb tree && rm holdwater_*.deb tree/DEBIAN/md5sums
+        pack() { sed -i "s/^Version: .*/Version: $1/" tree/DEBIAN/control && dpkg-deb -Znone -b tree "$2"; }
+        cp tree/usr/share/holdwater/holdwater.conf tree/etc/holdwater
+        echo /etc/holdwater/holdwater.conf >tree/DEBIAN/conffiles
+        pack 0.4.0 old.deb
+        ssh n3.example 'cat >old.deb && dpkg -i --force-confold old.deb && rm old.deb' <old.deb
+        rm tree/etc/holdwater/holdwater.conf tree/DEBIAN/conffiles
+        echo '# One more comment.' >>tree/usr/share/holdwater/holdwater.conf
+        pack 99 holdwater_99.deb
+        rm -r tree old.deb""")
+    before = {host: pid_of(host) for host in HOSTS[:3]}
     operator.follow("apt-get install")
-    operator.follow(CHANGE[1])
+    for host, pid in before.items():
+        assert operator.run(f"ssh {host} dpkg-query -W holdwater").split() == ["holdwater", "99"] and pid_of(host) != pid
+        operator.run(f"ssh {host} cat /etc/holdwater/holdwater.conf | cmp - cluster/{host}/holdwater.conf")
+    assert not (HOME / "service.log").exists()
+
+
+def follow_page(operator):
+    operator.run("""ssh n3.example 'mkdir -p /var/lib/holdwater && mount -t tmpfs tmpfs /var/lib/holdwater'""")
+    operator.follow("apt-get install")
+    assert all(map(pid_of, HOSTS[:3])) and not (HOME / "service.log").exists()
+    operator.follow("--backup-every 15m")
     assert operator.follow("systemctl restart").count("backed up to s3://") == 3
     check_wrong_backup_secret(operator)
     use_stored_key(operator)
     check_logins(operator)
     asyncio.run(write_through_a_failure(operator))
-    wait_for_backups()  # these may have begun before the last write
-    wait_for_backups()
-    operator.follow("--verify")
-
-    operator.run("for host in $hosts; do ssh $host 'systemctl kill -s KILL holdwater && find /var/lib/holdwater /etc/holdwater -mindepth 1 -delete'; done")
-    operator.follow("holdwater restore")
-    assert "hello" in operator.follow("systemctl start")
-    asyncio.run(find_everything())
-    wait_for_backups()
+    assert "KV_config" in operator.follow("--drill")
+    restore(operator)
+    change_settings(operator)
     asyncio.run(renew(operator))
-    operator.run("\n".join(re.findall("(?m)^    .*", operator.follow("--rotate"))))
+    operator.follow_with_next_steps("--rotate")
     operator.wait_for_health()
     assert "photos" in operator.run("aws s3 ls")
+    upgrade(operator)
 
-    operator.run(install[install.index("for host"):].replace("$hosts", " ".join(HOSTS[3:])))
-    operator.run("\n".join(re.findall("(?m)^    .*", operator.follow("--add-host"))))
+    operator.follow_with_next_steps("--add-host")
     until(lambda: all(json.loads(page).get("meta_cluster", {}).get("cluster_size") == 5 for page in scrape("/jsz")), "five servers")
     operator.wait_for_health()
-    assert not operator.blocks, operator.blocks
+    assert operator.run("holdwater backup --cluster").count("backed up to s3://offsite/") == 5
+    assert not list(HOME.glob("cluster/*/*.new")) and not operator.blocks, operator.blocks
 
 
 def main(binary, folder):
-    machines = Machines(ADDRESSES, f"{folder}/ca.pem")
+    machines = Machines([*HOSTS, "laptop"], f"{folder}/ca.pem", outside="s3.example")
     shutil.copy(next(Path(folder).glob("*.deb")), HOME)
     target = f"""s3 {{ listen: "s3.example:443", keys: [{{ id: backup, secret: backup-secret }}]
         tls {{ cert_file: "{folder}/s3.pem", key_file: "{folder}/s3.key" }} }}"""
+    (HOMES / "s3.example").mkdir()
     with Server(binary, target, directory=HOMES / "s3.example"):
-        s3_client("https://s3.example", f"{folder}/ca.pem", "backup", "backup-secret").create_bucket(Bucket="backups")
+        for bucket in "backups", "offsite":
+            s3_client("https://s3.example", f"{folder}/ca.pem", "backup", "backup-secret").create_bucket(Bucket=bucket)
         try:
             follow_page(Operator(machines))
         except BaseException:
