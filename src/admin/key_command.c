@@ -99,6 +99,10 @@ static bool read_period(KeyCommand *command, const char *flag, const char *membe
     return true;
 }
 
+static bool is_never(const KeyCommand *command) {
+    return slice_equal_ignoring_case(flag_slice(command->arguments, "expires"), LIT("never"));
+}
+
 static bool read_rights(KeyCommand *command, bool needs_grant) {
     Buf *why = &command->admin.error;
 
@@ -109,7 +113,7 @@ static bool read_rights(KeyCommand *command, bool needs_grant) {
         buf_append_lit(
             why,
             "a key needs a bucket, stream or subject, such as --kv flags:r or --bucket photos:rw");
-    return why->len == 0 && read_period(command, "expires", "ttl", 1);
+    return why->len == 0 && (is_never(command) || read_period(command, "expires", "ttl", 1));
 }
 
 static bool read_create_flags(KeyCommand *command) {
@@ -398,12 +402,36 @@ static void print_unconfirmed(FILE *to, const json_t *result) {
             is_enforced(result) ? "refuses all stored keys" : "may still accept the key as it was");
 }
 
-static json_t *update_key(KeyCommand *command) {
-    json_auto_t *key = find_key(command);
-    json_t *result = key ? call_with_flags(command, "UPDATE", request_for(key)) : NULL;
+/* Returns key, which may be NULL. */
+static json_t *warn_if_expired(json_t *key) {
+    if (json_is_true(json_object_get(key, "expired")))
+        json_array_append_new(
+            json_object_get(key, "warnings"),
+            json_sprintf(
+                "The key expired at %.19sZ, so none of its secrets works. To use it again, run "
+                "`holdwater key update %s --expires 90d`, or with `--expires never`.",
+                text_of(key, "expires"), text_of(key, "name")));
+    return key;
+}
 
+static json_t *update_key(KeyCommand *command) {
+    Side *side = &command->admin.side;
+    json_auto_t *key = find_key(command);
+
+    if (!key)
+        return NULL;
+    if (is_never(command))
+        json_object_set_new(command->request, "never_expires", json_true());
+    json_auto_t *result = call_with_flags(command, "UPDATE", request_for(key));
+    /* Release 0.4 refuses the field, or ignores it if it is not strict. */
+    if (is_never(command) &&
+        (result ? json_object_get(result, "expires") != NULL : side->code == CODE_INVALID_JSON)) {
+        side_fail(side, "--expires never needs a meta leader of release 0.5: upgrade all servers%s",
+                  result ? ". The grants were changed" : "");
+        return NULL;
+    }
     json_object_set(result, "before", key);
-    return result;
+    return warn_if_expired(json_incref(result));
 }
 
 static void print_updated(json_t *key) {
@@ -413,18 +441,22 @@ static void print_updated(json_t *key) {
     print_grants(key);
     if (json_object_get(key, "expires"))
         printf("It expires at %.19sZ.\n", text_of(key, "expires"));
+    else if (json_object_get(json_object_get(key, "before"), "expires"))
+        puts("It does not expire.");
     print_unconfirmed(stdout, key);
 }
 
 static json_t *rotate_key(KeyCommand *command) {
     json_auto_t *key = find_key(command);
-    return key ? call_for_secret(command, "ROTATE", request_for(key)) : NULL;
+    return key ? warn_if_expired(call_for_secret(command, "ROTATE", request_for(key))) : NULL;
 }
 
 static void print_rotated(json_t *key) {
     (void)fprintf(stderr, "Key %s has a new secret, which is shown only now. ",
                   text_of(key, "name"));
-    if (json_object_get(key, "old_secret_expires"))
+    if (json_is_true(json_object_get(key, "expired")))
+        (void)fputs("But the key has expired.\n", stderr);
+    else if (json_object_get(key, "old_secret_expires"))
         (void)fprintf(stderr, "The old one works until %.19sZ.\n",
                       text_of(key, "old_secret_expires"));
     else

@@ -56,6 +56,18 @@ def rotation_expiry_and_revocation_close_connections(context):
         assert key(n1, "update other --expires 1s")["sub"] == ["a"]
         assert_closed(of_other, EXPIRED)
         assert_logins(cluster, [], [third, other])
+        n1.until_logged("the key has expired (key other)")
+        assert verdict(n2, other) == "InvalidAccessKeyId"
+        until(lambda: n2.log_text().count("the key has expired (key other)") >= 2, "the refusals by NATS and S3")
+        assert "The key expired at" in run_key(n1, "rotate other --keep 0").stderr
+        renewed = key(n1, "rotate other --keep 0")
+        revived = key(n1, "update other --expires never")
+        assert "expires" not in revived and not revived["expired"] and revived["sub"] == ["a"], revived
+        assert_logins(cluster, [renewed], [other])
+        with n1.wire() as wire:
+            ask(wire, "STREAM.CREATE.KV_flags", {"name": "KV_flags", "subjects": ["$KV.flags.>"]})
+        said = run_key(n1, "update other --bucket flags:r --kv flgas:r --kv flags:r").stderr
+        assert "spelling: --bucket flags (did you mean --kv flags?) --kv flgas\n" in said, said
         logs = "".join(member.log_text() for member in cluster)
         assert all(f"key {event}" in logs for event in ("rotated", "updated", "revoked")) and third["secret_key"] not in logs
 

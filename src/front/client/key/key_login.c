@@ -231,8 +231,12 @@ bool key_login_is_claimed(const Clients *clients, Slice user) {
            !access_key_is_configured(clients->credentials, user);
 }
 
-static void refuse(Client *client, const char *why) {
-    client_log_refusal(client, why);
+/* The client has given the key's id, but operators know the name. key may be NULL. */
+static void refuse(Client *client, const StoredKey *key, const char *why) {
+    Worker *home = client->clients->home;
+
+    client_log_refusal(
+        client, key ? turn_printf(home, "%s (key %.*s)", why, SLICE_ARG(key->name)).ptr : why);
     client_refuse(client);
 }
 
@@ -253,11 +257,11 @@ static void admit(Client *client, Slice json, const StoredKey *key, Slice secret
 
     if (verdict != AUTH_GRANTED) {
         if (verdict != AUTH_ASK_ACCOUNT || !client_hold_for_account(client, json, key->account))
-            refuse(client, buf_text(&why));
+            refuse(client, key, buf_text(&why));
     } else if (!account) {
-        refuse(client, "the key's account has no JetStream on this server");
+        refuse(client, key, "the key's account has no JetStream on this server");
     } else if (!has_certificate(client, account_index(account))) {
-        refuse(client, "the certificate names no user of the key's account");
+        refuse(client, key, "the certificate names no user of the key's account");
     } else {
         const KeyLogin *login = need_login(clients, key, secret, account_index(account));
         client_connect_as(client, client->dialect ? &login->mqtt_user : &login->user);
@@ -280,13 +284,13 @@ void key_login_connect(Client *client, Slice json, const AuthClaim *claim) {
     if (state == KEY_STATE_UNCONFIRMED) {
         key_cache_await(js->keys, claim->user, client_hold(client, json, on_confirmed));
     } else if (!key) {
-        refuse(client, "the key was revoked, or never existed");
+        refuse(client, key, "the key was revoked, or never existed");
     } else if (!accepts_secret(key, claim->password, js)) {
-        refuse(client, "the secret is wrong, or was replaced");
+        refuse(client, key, "the secret is wrong, or was replaced");
     } else if (state == KEY_STATE_EXPIRED) {
-        refuse(client, "the key has expired");
+        refuse(client, key, "the key has expired");
     } else if (!key->is_login) {
-        refuse(client, "the key is only for S3. State its grants with holdwater key update");
+        refuse(client, key, "the key is only for S3. State its grants with holdwater key update");
     } else if (!jetstream_has_level(js, INTEGRITY_LEVEL)) { /* others would ignore restrictions */
         client_log_refusal(client, "a stored key as a login needs cluster level 11");
         client_close(client, CLOSE_AUTH_TIMEOUT, NULL);

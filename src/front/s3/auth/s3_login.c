@@ -261,6 +261,12 @@ static void log_refusal(const S3Login *login, const char *why) {
     }
     buf_append_lit(&line, ": ");
     json_go_escape(&line, slice_of_text(why));
+    const JetStream *js = login->attempt.request->home->jetstream;
+    const Slice id = login->attempt.signature.key_id;
+    const StoredKey *stored =
+        js && js->keys && stored_key_is_id(id) ? key_cache_find(js->keys, id) : NULL;
+    if (stored)
+        buf_printf(&line, " (key %.*s)", SLICE_ARG(stored->name));
     LOG_AT(level, buf_text(&line), "%s", "");
     buf_done(&line);
 }

@@ -28,6 +28,7 @@ typedef struct KeyRequest {
     Slice *grants[KEY_GRANT_KINDS];
     size_t grant_counts[KEY_GRANT_KINDS];
     int64_t ttl_ns, keep_ns;
+    bool never_expires;
     Slice after, access_key;
 } KeyRequest;
 
@@ -47,6 +48,7 @@ static const JsonField create_rows[] = {
 };
 static const JsonField update_rows[] = {
     JSON_ROW(KeyRequest, access_key, "access_key", JSON_STRING),
+    JSON_ROW(KeyRequest, never_expires, "never_expires", JSON_BOOL),
     RIGHTS_ROWS,
 };
 static const JsonField rotate_rows[] = {
@@ -405,8 +407,13 @@ void key_api_on_update(ApiCall *call) {
     if (!key)
         return;
     StoredKey draft = *key;
-    const bool keeps_grants = request.ttl_ns && request.bucket_count + count_grants(&request) == 0;
-    if ((keeps_grants || set_grants(call, &request, &draft, &why)) &&
+    const bool keeps_grants = (request.ttl_ns || request.never_expires) &&
+                              request.bucket_count + count_grants(&request) == 0;
+    if (request.never_expires)
+        draft.expires_ns = 0;
+    if (request.never_expires && request.ttl_ns)
+        buf_append_lit(&why, "give either ttl or never_expires");
+    if (why.len == 0 && (keeps_grants || set_grants(call, &request, &draft, &why)) &&
         (draft.is_login == key->is_login || check_name_is_free(call->js, key->name, &why)) &&
         set_expiry(jetstream_now_ns(call->js), request.ttl_ns, &draft.expires_ns, &why))
         catalog_propose_key(call->js->catalog, &draft, call);

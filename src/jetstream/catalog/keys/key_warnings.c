@@ -1,5 +1,7 @@
 #include "jetstream/catalog/keys/key_warnings.h"
 
+#include <string.h>
+
 #include "base/limits.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/keys/key_users.h"
@@ -25,19 +27,36 @@ static const StreamConfig *find_config(const Catalog *catalog, const StoredKey *
     return asset ? asset->config : NULL;
 }
 
+/* Appends the grant if nothing has its name, with the flag that was probably meant. */
+static void write_if_missing(const Catalog *catalog, const StoredKey *key, const char *flag,
+                             Slice name, Buf *out) {
+    static const struct {
+        const char *flag, *prefix;
+    } kinds[] = {{"kv", KV_STREAM_PREFIX}, {"bucket", OBJECT_STREAM_PREFIX}, {"stream", ""}};
+    const char *other = NULL;
+
+    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
+        if (!find_config(catalog, key, slice_of_text(kinds[i].prefix), name))
+            continue;
+        if (strcmp(kinds[i].flag, flag) == 0)
+            return;
+        other = kinds[i].flag;
+    }
+    buf_printf(out, " --%s %.*s", flag, SLICE_ARG(name));
+    if (other)
+        buf_printf(out, " (did you mean --%s %.*s?)", other, SLICE_ARG(name));
+}
+
 static void write_missing(const Catalog *catalog, const StoredKey *key, Buf *lines) {
     Buf names = {0};
     KeyGrant grant;
 
     if (!slice_equal(key->buckets, BUCKET_GRANTS_NONE))
         for (Slice rest = key->buckets, name, access; bucket_grants_cut(&rest, &name, &access);)
-            if (!find_config(catalog, key, LIT(OBJECT_STREAM_PREFIX), name))
-                buf_printf(&names, " --bucket %.*s", SLICE_ARG(name));
+            write_if_missing(catalog, key, "bucket", name, &names);
     for (Slice rest = key->grants; key_grants_cut(&rest, &grant);)
-        if (grant.access &&
-            !find_config(catalog, key, grant.kind == KEY_GRANT_KV ? LIT(KV_STREAM_PREFIX) : LIT(""),
-                         grant.name))
-            buf_printf(&names, " --%s %.*s", key_grant_word(grant.kind), SLICE_ARG(grant.name));
+        if (grant.access)
+            write_if_missing(catalog, key, key_grant_word(grant.kind), grant.name, &names);
     if (names.len)
         buf_printf(lines, "These do not exist yet in account %.*s, so check their spelling:%s\n",
                    SLICE_ARG(key->account), buf_text(&names));
