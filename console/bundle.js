@@ -14,8 +14,12 @@ function bundle(entry) {
     // Calls of h() are shorter than those of the JSX runtime that tsconfig.json names for the types.
     tsconfigRaw: { compilerOptions: { jsxFactory: "h", jsxFragmentFactory: "Fragment" } },
     inject: entry.endsWith(".tsx") ? ["preact"] : [],
-    // The package is CommonJS, so its own entry would bring all its modules.
-    alias: { "@nats-io/nats-core": "./src/nats-core.ts" },
+    alias: {
+      // The package is CommonJS, so its own entry would bring all its modules.
+      "@nats-io/nats-core": "./src/nats-core.ts",
+      // The package's default has its loops unrolled. One signature or secret needs no speed.
+      tweetnacl: "./node_modules/tweetnacl/nacl.js",
+    },
     charset: "utf8",
     legalComments: "none",
     metafile: true,
