@@ -264,3 +264,27 @@ def two_jumps_without_a_write_name_the_last_message(context):
             second = wire.api("STREAM.INFO.KV_b")["hw_jump"]
             assert second["last_seq"] == 3, second
             assert put(wire, "$KV.b.a", "x", {"Nats-Expected-Last-Sequence": 3}) == second["next_seq"] > first["next_seq"]
+
+
+@test()
+def move_takes_a_queue_to_nats_server_only_without_a_jump_between_its_jobs(context):
+    def move(source, to):
+        words = context.binary, "move", "--from", f"127.0.0.1:{source.port}", "--to", f"127.0.0.1:{to.port}", "JOBS"
+        return subprocess.run(words, capture_output=True, text=True, timeout=HANG_S)
+
+    with Server(context.binary) as server, Server(context.binary) as ours, Server(genuine()) as theirs:
+        with Wire(server.port) as wire:
+            create(wire, "JOBS", retention="workqueue")
+            before = put(wire, "JOBS")
+        back_up(server), restore(server)
+        with Wire(server.port) as wire:
+            after = put(wire, "JOBS")
+        assert move(server, ours).returncode == 0
+        refused = move(ours, theirs)
+        assert refused.returncode == 1 and "jump" in refused.stderr and "drain" in refused.stderr, refused
+        with Wire(ours.port) as wire, Wire(theirs.port) as other:
+            assert other.api("STREAM.INFO.JOBS")["error"]["err_code"] == 10059
+            assert put(wire, "JOBS") == after + 1
+            assert wire.api("STREAM.MSG.DELETE.JOBS", {"seq": before, "no_erase": True})["success"]
+            assert move(ours, theirs).returncode == 0
+            assert other.api("STREAM.INFO.JOBS")["state"]["first_seq"] == after

@@ -149,6 +149,32 @@ static bool make_configs(Move *move, const json_t *from) {
     return place(move, from);
 }
 
+/* Of release 0.3 or later, which brought versions and stored keys. */
+static bool is_holdwater(Side *side) {
+    enum { CODE_KEYS_NEED_SYSTEM_ACCOUNT = 19300 };
+
+    return succeeded(side_probe(side, "$JS.API.HW.S3KEY.LIST")) ||
+           side->code == CODE_KEYS_NEED_SYSTEM_ACCOUNT;
+}
+
+/* It has messages on both sides of one. Only a mirror counts the gap among the deleted. */
+static bool spans_jump(const json_t *info) {
+    const json_int_t deleted = state_of(info, "num_deleted"), messages = state_of(info, "messages");
+
+    return deleted > UINT32_MAX ||
+           (json_object_get(info, "hw_jump") && messages > 0 &&
+            state_of(info, "last_seq") - state_of(info, "first_seq") >= messages + deleted);
+}
+
+/* nats-server would take the snapshot, and then work through each sequence of the gap. */
+static bool can_keep_jump(const Move *move, const json_t *from) {
+    return !spans_jump(from) || is_holdwater(move->to) ||
+           side_fail(move->to, "the stream has messages from before and after a jump of its "
+                               "sequences, on which nats-server hangs, and no Holdwater answers "
+                               "$JS.API.HW.S3KEY.LIST here. Let its consumers drain the earlier "
+                               "messages, or copy its values to a new bucket and move that one");
+}
+
 /* Returns when publishes that the stream had accepted before are stored. */
 static bool fence(const Move *move) {
     char *saved = json_dumps(move->original, JSON_COMPACT);
@@ -164,7 +190,7 @@ static bool fence(const Move *move) {
     for (int i = 0; i < QUIET_LOOKS_MAX; i++, nats_Sleep(QUIET_MS)) {
         json_auto_t *info = move_info(move, move->from);
         if (!info || !takes_publishes(move) || state_of(info, "last_seq") == before)
-            return info != NULL;
+            return info != NULL && can_keep_jump(move, info); /* it may span one by now */
         before = state_of(info, "last_seq");
     }
     return side_fail(move->from, "it goes on storing messages without its subjects");
@@ -270,13 +296,9 @@ static bool bring_over(const Move *move, bool is_mirrored, bool has_mirror) {
     return consumers_resume(move, move->to);
 }
 
-/* Versions and stored keys came with the same release. Other servers would take the snapshot, and
- * then let the chunks of old versions go. */
+/* Other servers would take the snapshot, and then let the chunks of old versions go. */
 static bool can_keep_versions(const Move *move) {
-    enum { CODE_KEYS_NEED_SYSTEM_ACCOUNT = 19300 };
-
-    return succeeded(side_probe(move->to, "$JS.API.HW.S3KEY.LIST")) ||
-           move->to->code == CODE_KEYS_NEED_SYSTEM_ACCOUNT ||
+    return is_holdwater(move->to) ||
            side_fail(move->to, "the bucket has S3 versioning, and no Holdwater of release 0.3 or "
                                "later answers $JS.API.HW.S3KEY.LIST here. Copy its current objects "
                                "to a bucket without versioning, and move that one");
@@ -294,6 +316,8 @@ static bool go_on(const Move *move, const json_t *from, const json_t *to) {
         return options->is_dry || consumers_resume(move, move->to);
     }
     if (config_is_versioned(move->original) && !can_keep_versions(move))
+        return false;
+    if (!can_keep_jump(move, from))
         return false;
     /* Older servers make no snapshots of streams in memory. */
     bool is_mirrored =
