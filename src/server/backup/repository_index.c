@@ -1,5 +1,7 @@
 #include "server/backup/repository_index.h"
 
+#include "store/format/path.h"
+
 #define SUFFIX ".INDEX"
 
 /* series NULL: the common one. */
@@ -42,8 +44,27 @@ static Status read_index(Repository *repository, const Series *series, BackupNam
     return status;
 }
 
+static bool names_only(Repository *repository, Series series, const BackupNames *names) {
+    BackupNames old = {0}, sorted = {0};
+    bool is_subset = read_index(repository, &series, &old) == OK;
+    for (size_t i = 0; i < names->len; i++)
+        vec_push(&sorted, names->at[i]);
+    backup_names_sort(&sorted);
+    for (size_t i = 0; i < old.len && is_subset; i++)
+        is_subset = backup_names_have(&sorted, &old.at[i]);
+    vec_done(&sorted);
+    vec_done(&old);
+    return is_subset;
+}
+
 Status repository_index_write(Repository *repository, Series series, const BackupNames *names) {
-    return write_index(repository, &series, names);
+    Status status = write_index(repository, &series, names);
+    if (status != ERR_DENIED)
+        return status;
+    CLEANUP(path_free) char *why = slice_to_text(slice_of_text(target_error(repository->target)));
+    return names_only(repository, series, names)
+               ? OK
+               : target_fail(repository->target, status, "%s", why);
 }
 
 Status repository_index_mark_folder(Repository *repository) {

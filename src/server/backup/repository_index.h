@@ -5,7 +5,8 @@
 
 #include "server/backup/repository.h"
 
-/* Writes those of the names that are of the series. */
+/* Writes those of the names that are of the series. A locked bucket may keep the old index, as long
+ * as that has no other name. */
 MUST_CHECK Status repository_index_write(Repository *repository, Series series,
                                          const BackupNames *names);
 /* Writes an empty INDEX if it is missing or corrupt. It marks the folder as a repository. */

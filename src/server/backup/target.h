@@ -42,7 +42,8 @@ void target_tell(const Target *target, const char *format, ...)
 /* ERR_CLOSED: it has been stopped. */
 MUST_CHECK Status target_check_stop(Target *target);
 
-/* Atomic and durable. Of a folder, only ERR_FULL says that it has no space. */
+/* Atomic and durable. Of a folder, only ERR_FULL says that it has no space. ERR_DENIED: the bucket
+ * forbids it, as one with a lock does for a file that exists. */
 MUST_CHECK Status target_put(Target *target, const char *path, Slice bytes);
 /* Replaces the content of out. Only ERR_NOT_FOUND says that the file is absent. ERR_CORRUPT: it is
  * longer than bytes_max. */

@@ -148,6 +148,8 @@ static Status send_once(Target *target, const S3Call *call, Buf *out) {
     else if (code / 100 != 2 ||
              (strcmp(call->method, "GET") != 0 && contains(buf_slice(out), LIT("<Error>"))))
         status = read_refusal(s3, code, buf_slice(out), &why);
+    if (status == ERR_IO && strcmp(call->method, "PUT") == 0 && (code == 403 || code == 409))
+        status = ERR_DENIED;
     else if (status == ERR_FULL || out->len > call->bytes_max)
         status = ERR_CORRUPT;
     if (status != OK)
