@@ -12,6 +12,7 @@ static void check_name(void *cookie, const TargetEntry *entry) {
     BackupName name;
     Chunk chunk;
     HistoryMark mark;
+    ScheduleMark schedule;
     Buf again = {0};
     assert(slice_find(entry->name, '/') == entry->name.len);
     if (backup_name_parse(entry->name, &name))
@@ -20,6 +21,8 @@ static void check_name(void *cookie, const TargetEntry *entry) {
         chunk_name_write(&again, path, &chunk);
     else if (history_mark_parse(entry->name, &mark))
         history_mark_write(&again, &mark);
+    else if (schedule_mark_parse(entry->name, &schedule))
+        schedule_mark_write(&again, &schedule);
     assert(again.len == 0 || slice_equal(buf_slice(&again), entry->name));
     buf_done(&again);
 }

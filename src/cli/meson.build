@@ -1,5 +1,5 @@
 # The table of commands with its parser and help, which holdwater and holdwater-client share.
-cli_lib = static_library('cli', 'arguments.c', 'commands.c', 'help.c', 'printable.c', dependencies: base_dep)
+cli_lib = static_library('cli', 'arguments.c', 'commands.c', 'help.c', 'printable.c', 'question.c', dependencies: base_dep)
 cli_dep = declare_dependency(link_with: cli_lib, dependencies: base_dep)
 
 man_page_writer = executable(

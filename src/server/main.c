@@ -133,6 +133,7 @@ int main(int argc, char **argv) {
         help_print(stdout, help_topic(argv[2]));
         return 0;
     }
+    store_command_take_word(argc, argv);
     if (arguments_parse(argc, argv, &arguments)) {
         code = arguments.command->is_in_client
                    ? client_command_run(argv)

@@ -19,6 +19,7 @@ backup_lib = static_library(
   'backup/earlier_data.c',
   'backup/fetch.c',
   'backup/histories.c',
+  'backup/liveness.c',
   'backup/manifest.c',
   'backup/membership.c',
   'backup/repository.c',
@@ -36,7 +37,7 @@ backup_lib = static_library(
   dependencies: [s3_dep, options_dep, curl_header],
 )
 backup_dep = declare_dependency(link_with: backup_lib, dependencies: [s3_dep, options_dep])
-foreach name : ['aws_settings_test', 'restore_choice_test', 'retention_test']
+foreach name : ['aws_settings_test', 'liveness_test', 'restore_choice_test', 'retention_test']
   test(name, executable(name, 'backup' / name + '.c', dependencies: [backup_dep, cmocka]), suite: 'unit')
 endforeach
 
@@ -96,9 +97,11 @@ server_sources = files(
   'command/export_command.c',
   'command/import_command.c',
   'command/object_check.c',
+  'command/operator_config.c',
   'command/repository_command.c',
   'command/repository_drill.c',
   'command/repository_list.c',
+  'command/repository_remove.c',
   'command/restore_notes.c',
   'command/restore_plan.c',
   'command/signal_command.c',

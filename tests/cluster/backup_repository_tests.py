@@ -5,6 +5,7 @@ import json
 import os
 import subprocess
 import tempfile
+import time
 from pathlib import Path
 
 from replicas import administer, create_filled, messages_of, until_on, wipe
@@ -165,3 +166,25 @@ def a_cluster_that_may_go_back_writes_manifests_of_version_1(context):
             target = Path(tool(cluster["n1"], "backup")["target"]).parent
             as_admin(cluster["n1"], "backup", "--cluster")
             assert [path.read_text().split()[2] for path in target.glob("*/manifests/*")] == [str(version)] * 4
+
+
+@test(only_ours=True)
+def a_drill_fails_when_the_backups_of_one_member_have_stopped(context):
+    def drill(*words, code):
+        return json.loads(as_admin(n1, "backup", "--drill", target, "--work-dir", n1.dir, "--json", *words, code=code))
+
+    with filled_cluster(context) as (cluster, _):
+        n1, n2, n3 = cluster
+        target = Path(tool(n1, "backup")["target"]).parent
+        scheduled = Path(n2.dir, "scheduled.conf")
+        scheduled.write_text(n2.text().replace("every: off", "every: 1s"))
+        as_admin(n2, "backup", "-c", scheduled)
+        overdue_at = time.time() + 12
+        until(lambda: time.time() > overdue_at, "two intervals")
+        tool(n1, "backup"), tool(n3, "backup")
+        for words in (), ("--from", "n2"):
+            (error,) = drill(*words, code=1)["errors"]
+            assert error.startswith("backup of n2: the last one is of"), error
+        administer(n1, "SERVER.REMOVE", {"peer": "n2"})
+        until(lambda: tool(n1, "backup") and b"n2" not in max(target.glob("n1/manifests/*"), key=os.path.getmtime).read_bytes(), "a backup without n2")
+        assert "the server was removed" in str(drill(code=0)["warnings"])

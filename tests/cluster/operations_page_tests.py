@@ -36,7 +36,10 @@ def the_page_on_backups_runs_as_printed(context):
         follow(get_back)
         for bucket in "config", "config-old":
             until(lambda bucket=bucket: runbook.shell(f"nats kv get {bucket} flags.checkout --raw").strip() == "on", bucket)
-        follow(get_back.replace("KV_config --as config-old", "ORDERS"))
+        gather = re.search(r"^    mkdir gathered\n(?:    .*\n)+", PAGE.with_name("backup.md").read_text(), re.M)[0]
+        target = re.search(r"backed up to (\S+)/", runbook.shell("holdwater backup --cluster"))[1]
+        follow('rm -rf gathered; ssh() { shift 2; "$@"; }\n' + gather.replace("/var/backups/holdwater", target))
+        follow(get_back.replace("-c $conf --stream KV_config --as config-old", "--stream ORDERS"))
         until_on(wire, "ORDERS", 3)
         assert messages_of(wire, "ORDERS") == messages
         assert re.search(r"│ config +│", follow("trap 'kill $!; wait' EXIT\n" + indented("backup", "Look into a backup")))

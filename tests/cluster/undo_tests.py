@@ -4,8 +4,10 @@ import base64
 import contextlib
 import json
 import re
+import shutil
 import subprocess
 import tempfile
+from pathlib import Path
 
 from backup_tests import back_up, now, tool
 from rig import ask, healthy_cluster
@@ -157,3 +159,29 @@ def a_restore_names_the_time_that_it_reached(context):
             tool(context, "backup", "-c", f"{member.dir}/server.conf")
         assert f"as of {at[1]}" in restore(context, n1, *words, *at)
         assert get(wire, "k") == b"later"
+
+
+@test(only_ours=True)
+def one_backup_is_enough_for_a_key_unless_its_replica_lagged(context):
+    with cluster_with_bucket(context) as (cluster, wire, bucket), cluster["n2"].wire() as other:
+        n1, n2, n3 = cluster
+        put(wire, "flag", "first")
+        in_step = now().isoformat()
+        put(wire, "flag", "second")
+        until(lambda: n1.get("/jsz")["messages"] == 2, "both values on n1")
+        n1.stop()
+        put(other, "flag", "best")
+        lagging = now().isoformat()
+        n1.start()
+        put(other, "flag", "wrong")
+        cluster.until_healthy()
+        until(lambda: all(member.get("/jsz")["messages"] == 4 for member in cluster), "all replicas")
+        back_up(context, n2)
+        restore(context, n2, *bucket, "--keys", "flag", "--force", "--at", lagging)
+        assert get(other, "flag") == b"best"
+
+        target = Path(tool(context, "backup", *bucket[:2], "--json")["target"]).parent
+        for member in n2, n3:
+            shutil.rmtree(target / member.name / "chunks")
+        said = restore(context, n2, *bucket, "--keys", "flag", "--force", "--at", in_step)
+        assert get(other, "flag") == b"first" and "warning" not in said, said

@@ -1,7 +1,8 @@
 """Makes the fixtures that end in packed-[key-]repository-target: BINARY NAME.
 
 Their manifests have version 2: compressed chunks, and in the first one positions files.
-The later backups are of a second history. Those named "located" also record the location.
+The later backups are of a second history. Those named "located" also record the location,
+and those named "scheduled" their schedule.
 `upgrade.py --make` of 0.3.0 made v030-key-repository-target."""
 
 import datetime
@@ -23,6 +24,10 @@ def make(binary: str, name: str) -> None:
     ):
         store, target = f"{server.dir}/store/jetstream", f"{folder}/store"
         backup = binary, name, "backup", store, target, "--keep", "14d"
+        if "-scheduled-" in name:
+            conf = Path(server.dir, "scheduled.conf")
+            conf.write_text(f'jetstream {{}}\nbackup {{ to: "{target}", every: 15m }}')
+            backup = binary, name, "backup", store, "-c", str(conf)
         upgrade.stack_index_files(server)
         server.stop()
         shutil.rmtree(f"{store}/idx")

@@ -635,6 +635,8 @@ def check_without_index_files(binary, name, folder, want):
 def check_target(binary, name, folder, want):
     target, earlier = f"{folder}/store", want["earlier"]
     yield from tool(binary, name, "backup", "--verify", target)
+    if "-scheduled-" in name and [path.rpartition("_")[2] for path in glob.glob(f"{target}/*/schedule1_*")] != [str(900 * 10**9)] * 2:
+        yield "the fixture lacks the schedule of a history"
     for where, point, answers in ((f"{folder}/earlier", ["--at", earlier["time"]], earlier["answers"]), (f"{folder}/newest", [], want["newest"])):
         yield from tool(binary, name, "restore", target, f"{where}/store/jetstream", *point)
         yield from check_store(binary, name, where, answers)

@@ -99,6 +99,9 @@ static bool confirm(const KeyRestore *restore) {
 bool key_restore_prepare(KeyRestore *restore) {
     Side *to = restore->to;
 
+    if (bucket_is_object_stream(slice_of_text(restore->stream)))
+        return side_fail(to, "--keys is for key-value buckets. To get objects back, restore their "
+                             "bucket beside the live one with --as and --at, and copy them over");
     if (!bucket_is_kv_stream(slice_of_text(restore->stream)))
         return side_fail(to, "--keys is for key-value buckets: --stream KV_<bucket>");
     buf_printf(&restore->filter, KV_SUBJECT_PREFIX "%s.%s",

@@ -11,9 +11,10 @@
 enum { CODE_NO_PEERS = 10005, CODE_NOT_CLUSTERED = 10074 };
 
 /* These go on to export-stream as they are. */
-static const char *const passed_flags[] = {
-    "--config",   "--at",        "--from",    "--key-file",         "--work-dir",
-    "--endpoint", "--s3-region", "--ca-file", "--credentials-file", "--history"};
+static const char *const passed_flags[] = {"--config",    "--at",          "--from",
+                                           "--key-file",  "--work-dir",    "--endpoint",
+                                           "--s3-region", "--ca-file",     "--credentials-file",
+                                           "--history",   "--operator-dir"};
 enum { PASSED_FLAGS = sizeof passed_flags / sizeof passed_flags[0] };
 
 typedef struct RestoreCommand {
@@ -38,7 +39,9 @@ static const char *read_flags(RestoreCommand *command, const Arguments *argument
     command->keys.keys = flag_text(arguments, "keys");
     command->keys.is_forced = flag_is_given(arguments, "force");
     command->keys.is_json = command->json != NULL;
-    if (flag_is_given(arguments, "config") == (command->target != NULL))
+    const bool has_folder = command->admin.operator_dir || getenv("HOLDWATER_OPERATOR_DIR");
+    if (flag_is_given(arguments, "config") ? command->target != NULL
+                                           : !command->target && !has_folder)
         return "give either TARGET or -c FILE";
     if (command->keys.keys && (command->as || flag_is_given(arguments, "replicas")))
         return "--keys writes to the live bucket, so it takes neither --as nor --replicas";

@@ -202,6 +202,19 @@ static Status check_alone(Run *run, const BackupName *name) {
     return status;
 }
 
+/* A command without the server's configuration does not know the schedule, and leaves it as it is.
+ */
+static Status mark_schedule(Run *run, uint64_t number) {
+    Repository *repository = &run->repository;
+    const ScheduleMark mark = {run->series, number, run->job->every_ns};
+    if (!run->job->target.is_of_block)
+        return OK;
+    const Status status = repository_list_schedules(repository);
+    if (status != OK || repository_interval_at(repository, run->series, number) == mark.every_ns)
+        return status;
+    return target_put(run->target, repository_schedule_path(repository, &mark), LIT(""));
+}
+
 /* Writes what must be there before a manifest is. */
 static Status prepare_series(Run *run, uint64_t number) {
     Repository *repository = &run->repository;
@@ -209,6 +222,8 @@ static Status prepare_series(Run *run, uint64_t number) {
     Status status = repository_index_mark_folder(repository);
     if (status == OK && !repository_newest(repository, run->series))
         status = repository_index_write(repository, run->series, &run->lost);
+    if (status == OK)
+        status = mark_schedule(run, number);
     if (status != OK ||
         repository_history_at(repository, run->series, number).id == mark.history.id)
         return status;

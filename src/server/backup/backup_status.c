@@ -8,11 +8,11 @@
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
 #include "server/backup/backup_job.h"
+#include "server/backup/liveness.h"
 #include "store/format/path.h"
 
 enum {
     FILE_BYTES_MAX = 64 * 1024,
-    GRACE_S = 10,            /* a backup is overdue so long after two intervals */
     SHORTENED_S = 24 * 3600, /* a removal for lack of room is shown so long after an interval */
 };
 
@@ -108,8 +108,7 @@ Status backup_status_save(const BackupStatus *status, const char *store_dir) {
 
 static bool is_overdue(const BackupStatus *status) {
     const int64_t from_ns = status->last_success_ns ? status->last_success_ns : status->since_ns;
-    return status->every_ns &&
-           clock_wall_ns() - from_ns > 2 * status->every_ns + (int64_t)GRACE_S * NS_PER_S;
+    return status->every_ns && liveness_is_overdue(from_ns, status->every_ns, clock_wall_ns());
 }
 
 static bool is_shortened(const BackupStatus *status) {

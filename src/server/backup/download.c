@@ -111,6 +111,7 @@ static Status restore_to(Download *download, const char *folder, RestorePoint po
     point.cluster_ns = download->choice.is_shared ? download->choice.time_ns : 0;
     point.is_latest = !download->choice.is_time_given;
     point.is_download = true;
+    point.out_next_indexes = point.has_time ? download->out_next_indexes : NULL;
     point.damaged_segments = download->fetch.damaged_segments.at;
     point.damaged_count = download->fetch.damaged_segments.len;
     return backup_restore(folder, download->dir, &point, &download->report);

@@ -12,7 +12,8 @@ typedef struct Download {
     const char *dir; /* absent, empty, or download_can_resume */
     Slice key;       /* these two as in RestorePoint */
     bool needs_key;
-    Slice key_before; /* may be empty */
+    Slice key_before;        /* may be empty */
+    Map64 *out_next_indexes; /* as in RestorePoint */
     /* The results. The caller frees both texts, which have a sentence in each line. */
     RestoreReport report;
     Buf warnings, damages;

@@ -45,10 +45,12 @@ static bool is_newer(const BackupName *a, const BackupName *b) {
 static void add_backup(Histories *histories, const BackupName *backup) {
     const size_t i = index_of(histories, backup->owner);
     if (i == histories->len)
-        vec_push(histories, ((KnownHistory){backup->owner, backup}));
+        vec_push(histories, ((KnownHistory){backup->owner, backup, .oldest_ns = backup->time_ns}));
     KnownHistory *history = &histories->at[i];
     if (is_newer(backup, history->newest))
         history->newest = backup;
+    if (backup->time_ns < history->oldest_ns)
+        history->oldest_ns = backup->time_ns;
     if (backup_has_data(backup) && (!history->first_ns || backup->time_ns < history->first_ns))
         history->first_ns = backup->time_ns;
 }
@@ -114,6 +116,11 @@ static bool has_replaced_a_store(const Repositories *all, uint64_t later, uint64
     return false;
 }
 
+static bool has_given_up(const KnownHistory *later, const KnownHistory *earlier) {
+    return later->newest->history.cause == HISTORY_FAILOVER &&
+           backup_parent_key(later->newest) == earlier->key;
+}
+
 /* Of two restores of one parent, that on the parent's hosts is the real one. */
 static bool may_be_rehearsal(const Repositories *all, const KnownHistory *later,
                              const KnownHistory *earlier) {
@@ -129,7 +136,7 @@ static bool may_be_rehearsal(const Repositories *all, const KnownHistory *later,
 static bool ends(const Repositories *all, const KnownHistory *later, const KnownHistory *earlier,
                  int64_t time_ns) {
     const HistoryCause cause = later->newest->history.cause;
-    if (cause == HISTORY_FAILOVER && backup_parent_key(later->newest) == earlier->key)
+    if (has_given_up(later, earlier))
         return true;
     return earlier->newest->time_ns < later->began_ns &&
            (cause == HISTORY_FIRST ? time_ns != INT64_MAX : !may_be_rehearsal(all, later, earlier));
@@ -156,9 +163,35 @@ static const KnownHistory *find_nearest(const Histories *histories) {
     return last;
 }
 
+/* Production may be lost while a rehearsal or an accidental start with empty stores goes on. So a
+ * later history wins only as a restore, and only if the others have made no backup since. */
+static const KnownHistory *find_only_alive(const Repositories *all, const Histories *histories,
+                                           int64_t time_ns, int64_t now_ns) {
+    const KnownHistory *alive = NULL;
+    int64_t ended_ns = 0; /* the last backup of the candidates before it */
+    for (size_t i = 0; i < histories->len; i++) {
+        const KnownHistory *history = &histories->at[i];
+        if (!is_candidate(all, histories, i, time_ns))
+            continue;
+        const Liveness liveness = history_liveness(all, histories, history, now_ns);
+        if (liveness == LIVENESS_OVERDUE) {
+            ended_ns = history->newest->time_ns > ended_ns ? history->newest->time_ns : ended_ns;
+            continue;
+        }
+        if (alive || liveness == LIVENESS_UNKNOWN || ended_ns >= history->began_ns ||
+            (ended_ns && history->newest->history.cause == HISTORY_FIRST))
+            return NULL;
+        alive = history;
+    }
+    return alive;
+}
+
 const KnownHistory *histories_choose(const Repositories *all, const Histories *histories,
-                                     int64_t time_ns, Buf *out_error) {
-    const KnownHistory *chosen = find_nearest(histories);
+                                     int64_t time_ns, int64_t now_ns, Buf *out_error) {
+    const KnownHistory *chosen = now_ns ? find_only_alive(all, histories, time_ns, now_ns) : NULL;
+    if (chosen)
+        return chosen;
+    chosen = find_nearest(histories);
     Buf options = {0};
     size_t count = 0;
     for (size_t i = 0; i < histories->len; i++) {
@@ -178,6 +211,65 @@ const KnownHistory *histories_choose(const Repositories *all, const Histories *h
                    count, buf_text(&options));
     buf_done(&options);
     return count > 1 ? NULL : chosen;
+}
+
+/* ---- liveness ---- */
+
+static bool has_outlived(const KnownHistory *other, const KnownHistory *history) {
+    return other->newest->time_ns > history->newest->time_ns &&
+           other->newest->state != BACKUP_RESTORING;
+}
+
+bool history_is_outlived(const Histories *histories, const KnownHistory *history) {
+    for (size_t i = 0; i < histories->len; i++)
+        if (has_outlived(&histories->at[i], history))
+            return true;
+    return false;
+}
+
+/* Unlike began_ns, it is also known of a history without data. */
+static int64_t known_since(const KnownHistory *history) {
+    return history->newest->history.id || history->first_ns ? history->began_ns
+                                                            : history->oldest_ns;
+}
+
+/* Another history's store lies where that backup's did, which has made none since. */
+static bool is_replaced(const Repository *repository, const Histories *histories,
+                        const BackupName *last) {
+    for (size_t i = 0; i < histories->len && last->location; i++) {
+        const BackupName *other = repository_newest_owned(repository, histories->at[i].key);
+        if (other && other != last && other->location == last->location &&
+            last->time_ns < known_since(&histories->at[i]))
+            return true;
+    }
+    return false;
+}
+
+static bool has_taken_over(const Repositories *all, const KnownHistory *other,
+                           const KnownHistory *history) {
+    if (!has_outlived(other, history))
+        return false;
+    if (known_since(other) < known_since(history) || has_given_up(other, history))
+        return true;
+    return history->newest->time_ns < known_since(other) &&
+           (other->newest->history.cause == HISTORY_FIRST ||
+            !may_be_rehearsal(all, other, history));
+}
+
+Liveness history_liveness(const Repositories *all, const Histories *histories,
+                          const KnownHistory *history, int64_t now_ns) {
+    Liveness liveliest = LIVENESS_OVERDUE;
+    for (size_t i = 0; i < all->len; i++) {
+        const BackupName *last = repository_newest_owned(&all->at[i], history->key);
+        if (!last || is_replaced(&all->at[i], histories, last))
+            continue;
+        const Liveness liveness = liveness_of(&all->at[i], last, now_ns);
+        liveliest = liveness > liveliest ? liveness : liveliest;
+    }
+    for (size_t i = 0; i < histories->len && liveliest == LIVENESS_UNKNOWN; i++)
+        if (has_taken_over(all, &histories->at[i], history))
+            return LIVENESS_OVERDUE;
+    return liveliest;
 }
 
 /* ---- lineages ---- */

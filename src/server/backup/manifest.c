@@ -17,8 +17,9 @@
  *    <since> <bytes> <checksum> [<packed_bytes>]                  and for each of its chunks
  *   <checksum>
  */
-#define MAGIC   "holdwater backup "
-#define MEMBERS "members "
+#define MAGIC    "holdwater backup "
+#define MEMBERS  "members "
+#define SCHEDULE "schedule1" /* with its version */
 enum { HEX_DIGITS = 16 };
 
 const char *const MANIFEST_SMALL_FILES[] = {"SUPER.a", "SUPER.b",  "KEY",
@@ -131,6 +132,20 @@ bool history_mark_parse(Slice text, HistoryMark *out_mark) {
     return slice_cut(&text, '_', &word) && slice_equal(word, LIT("history")) &&
            slice_cut(&text, '_', &word) && series_parse(word, &out_mark->series) &&
            cut_number(&text, '_', &out_mark->number) && history_parse(text, &out_mark->history);
+}
+
+void schedule_mark_write(Buf *out, const ScheduleMark *mark) {
+    buf_append_lit(out, SCHEDULE "_");
+    series_write(out, mark->series);
+    buf_printf(out, "_%" PRIu64 "_%" PRId64, mark->number, mark->every_ns);
+}
+
+bool schedule_mark_parse(Slice text, ScheduleMark *out_mark) {
+    Slice word;
+    return slice_cut(&text, '_', &word) && slice_equal(word, LIT(SCHEDULE)) &&
+           slice_cut(&text, '_', &word) && series_parse(word, &out_mark->series) &&
+           cut_number(&text, '_', &out_mark->number) && cut_time(&text, '_', &out_mark->every_ns) &&
+           !text.ptr;
 }
 
 void chunk_name_write(Buf *out, const char *path, const Chunk *chunk) {

@@ -54,6 +54,14 @@ typedef struct HistoryMark {
     History history;
 } HistoryMark;
 
+/* An empty file beside the indexes: from that backup on, the series has that schedule. It is no
+ * part of a manifest, which releases 0.3 and 0.4 could then not read. */
+typedef struct ScheduleMark {
+    Series series;
+    uint64_t number;
+    int64_t every_ns; /* 0: it is off */
+} ScheduleMark;
+
 typedef struct Chunk {
     uint64_t since; /* no backup with a lower number has it */
     uint64_t offset, bytes, checksum;
@@ -106,6 +114,8 @@ static inline uint64_t backup_parent_key(const BackupName *name) {
 bool history_key_parse(Slice text, uint64_t *out_key);
 void history_mark_write(Buf *out, const HistoryMark *mark);
 bool history_mark_parse(Slice text, HistoryMark *out_mark);
+void schedule_mark_write(Buf *out, const ScheduleMark *mark);
+bool schedule_mark_parse(Slice text, ScheduleMark *out_mark);
 
 void chunk_name_write(Buf *out, const char *path, const Chunk *chunk);
 /* A name does not have the chunk's size. */

@@ -110,6 +110,20 @@ static Status read_all_members(Repository *repositories, size_t count, Buf *out)
     return status;
 }
 
+Status membership_is_removed(Repository *repositories, size_t count, Repository *one,
+                             bool *out_is) {
+    Buf present = {0}, former = {0};
+    Status status = read_all_members(repositories, count, &present);
+    if (status == OK)
+        status = read_members(one, &former);
+    if (status == OK)
+        *out_is = has_any(buf_slice(&present), buf_slice(&former)) &&
+                  !has_any(buf_slice(&present), slice_of_text(one->folder));
+    buf_done(&present);
+    buf_done(&former);
+    return status;
+}
+
 Status membership_find_missing(Repository *repositories, size_t count, Slice own_server, Buf *out) {
     Buf expected = {0}, present = {0};
     const Status status = read_all_members(repositories, count, &expected);

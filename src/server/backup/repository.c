@@ -27,6 +27,7 @@ void repository_done(Repository *repository) {
     vec_done(&repository->backups);
     vec_done(&repository->unknown);
     vec_done(&repository->marks);
+    vec_done(&repository->schedules);
     buf_done(&repository->path);
 }
 
@@ -45,6 +46,12 @@ const char *repository_manifest_path(Repository *repository, const BackupName *n
 const char *repository_mark_path(Repository *repository, const HistoryMark *mark) {
     (void)repository_path(repository, "manifests/");
     history_mark_write(&repository->path, mark);
+    return buf_text(&repository->path);
+}
+
+const char *repository_schedule_path(Repository *repository, const ScheduleMark *mark) {
+    (void)repository_path(repository, "");
+    schedule_mark_write(&repository->path, mark);
     return buf_text(&repository->path);
 }
 
@@ -210,6 +217,34 @@ Status repository_read_manifest(Repository *repository, const BackupName *name,
     return status == ERR_CORRUPT ? read_manifest(repository, name, out_manifest) : status;
 }
 
+/* ---- schedules ---- */
+
+static void on_schedule(void *cookie, const TargetEntry *entry) {
+    Repository *repository = cookie;
+    ScheduleMark mark;
+    if (!entry->is_folder && schedule_mark_parse(entry->name, &mark))
+        vec_push(&repository->schedules, mark);
+}
+
+Status repository_list_schedules(Repository *repository) {
+    vec_clear(&repository->schedules);
+    return target_list(repository->target, repository_path(repository, ""), on_schedule,
+                       repository);
+}
+
+/* A backup that failed may have left a mark with the same number. The next backup settles it. */
+int64_t repository_interval_at(const Repository *repository, Series series, uint64_t number) {
+    ScheduleMark found = {0};
+    for (size_t i = 0; i < repository->schedules.len; i++) {
+        const ScheduleMark *mark = &repository->schedules.at[i];
+        if (series_equal(mark->series, series) && mark->number <= number &&
+            (mark->number == found.number ? mark->every_ns > found.every_ns
+                                          : mark->number > found.number))
+            found = *mark;
+    }
+    return found.every_ns;
+}
+
 /* ---- all servers ---- */
 
 static void on_part(void *is_repository, const TargetEntry *entry) {
@@ -271,6 +306,8 @@ Status repositories_list(Target *target, Repositories *out) {
         status = repository_is_at(target, repository_path(&out->at[i], ""), &is_repository);
         if (status == OK && is_repository) {
             status = repository_list(&out->at[i]);
+            if (status == OK)
+                status = repository_list_schedules(&out->at[i]);
             if (status == OK && has_several_histories(&out->at[i].backups))
                 status = read_locations(&out->at[i]);
         } else {

@@ -3,6 +3,7 @@
  *   <server>/chunks/<series>/<chunk>   parts of the store's files; immutable
  *   <server>/manifests/<name>          one for each backup, written after its chunks; immutable
  *   <server>/manifests/history_...     HistoryMark
+ *   <server>/schedule1_...             ScheduleMark
  *   <server>/<series>.INDEX            repository_index.h
  *
  * A backup reuses only the chunks of the one before it in its series. So the backups that have a
@@ -33,9 +34,10 @@ typedef struct Repository {
     char *folder;        /* the server's name, escaped */
     BackupNames backups; /* by number */
     VEC(HistoryMark) marks;
-    bool has_archived;  /* a listing has shown such a file */
-    SeriesList unknown; /* these have manifests whose names this release cannot read */
-    Buf path;           /* of the file that was used last */
+    VEC(ScheduleMark) schedules; /* of repository_list_schedules */
+    bool has_archived;           /* a listing has shown such a file */
+    SeriesList unknown;          /* these have manifests whose names this release cannot read */
+    Buf path;                    /* of the file that was used last */
 } Repository;
 typedef VEC(Repository) Repositories;
 
@@ -55,9 +57,14 @@ const BackupName *repository_newest_owned(const Repository *repository, uint64_t
 void repository_assign_histories(Repository *repository);
 /* By the marks. */
 History repository_history_at(const Repository *repository, Series series, uint64_t number);
+/* Fills schedules anew. */
+MUST_CHECK Status repository_list_schedules(Repository *repository);
+/* By the schedules. 0: none is recorded, or it is off. */
+int64_t repository_interval_at(const Repository *repository, Series series, uint64_t number);
 
-/* Adds those of all servers, listed and by name. Where a server has several histories, it reads the
- * location of the newest backup of each. Also after a failure repositories_done is due. */
+/* Adds those of all servers, listed with their schedules and by name. Where a server has several
+ * histories, it reads the location of the newest backup of each. Also after a failure
+ * repositories_done is due. */
 MUST_CHECK Status repositories_list(Target *target, Repositories *out);
 void repositories_done(Repositories *all);
 /* Whether that folder of the target, as in target_list, is one server's repository. */
@@ -66,6 +73,7 @@ MUST_CHECK Status repository_is_at(Target *target, const char *folder, bool *out
 /* Paths in the target, borrowed until the next call with the repository. */
 const char *repository_path(Repository *repository, const char *name);
 const char *repository_mark_path(Repository *repository, const HistoryMark *mark);
+const char *repository_schedule_path(Repository *repository, const ScheduleMark *mark);
 const char *repository_manifest_path(Repository *repository, const BackupName *name);
 const char *repository_chunk_path(Repository *repository, Series series, Slice chunk_name);
 

@@ -104,7 +104,7 @@ static Status choose_history(const Repositories *all, const Repository *own, Res
     const KnownHistory *history =
         wish.history ? histories_get(&histories, wish.history)
                      : histories_choose(all, &histories, wish.has_time ? wish.time_ns : INT64_MAX,
-                                        out_error);
+                                        wish.now_ns, out_error);
     const Status status = history ? OK : wish.history ? ERR_NOT_FOUND : ERR_EXISTS;
     choice->history = history ? *history : (KnownHistory){wish.history};
     choice->has_other_histories = histories.len > 1;

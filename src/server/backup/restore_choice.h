@@ -9,6 +9,9 @@ typedef struct RestoreWish {
     int64_t time_ns;
     bool is_alone;    /* the other servers do not matter */
     uint64_t history; /* its key; 0: the one that has not ended */
+    /* Not 0: of several histories, take the only one that is alive then. A store's restore must
+     * not, since all hosts have to choose alike, and a rehearsal may have outlived production. */
+    int64_t now_ns;
 } RestoreWish;
 
 typedef struct RestoreChoice {

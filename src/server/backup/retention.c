@@ -93,6 +93,10 @@ static Status find_unused_in(Retention *retention, Series series, const ChunkSet
     for (size_t i = 0; i < repository->marks.len; i++)
         if (series_equal(repository->marks.at[i].series, series))
             add_unused(retention, repository_mark_path(repository, &repository->marks.at[i]));
+    for (size_t i = 0; i < repository->schedules.len; i++)
+        if (series_equal(repository->schedules.at[i].series, series))
+            add_unused(retention,
+                       repository_schedule_path(repository, &repository->schedules.at[i]));
     return OK;
 }
 

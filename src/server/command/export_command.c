@@ -9,6 +9,7 @@
 #include "proto/timefmt.h"
 #include "server/backup/manifest.h"
 #include "server/command/check_command.h"
+#include "server/command/operator_config.h"
 #include "server/command/repository_command.h"
 #include "server/command/store_key.h"
 #include "server/command/stream_search.h"
@@ -22,6 +23,7 @@ typedef struct Export {
     Slice config_file, at, history, key_file, work_dir; /* whole arguments */
     Options *options;
     char *key;
+    Buf found_config; /* by the operator's folder */
     Buf error;
 } Export;
 
@@ -79,12 +81,20 @@ static bool read_config(Export *export) {
     return target->to.len || fail(export, "the configuration has no backup block");
 }
 
+static bool find_config(Export *export, const Arguments *arguments) {
+    if (export->search.target.to.len || export->config_file.len)
+        return true;
+    const Status status = operator_config_find(arguments, &export->found_config, &export->error);
+    export->config_file = buf_slice(&export->found_config);
+    return status == ERR_NOT_FOUND ? fail(export, OPERATOR_CONFIG_NO_TARGET) : status == OK;
+}
+
 static bool prepare(Export *export) {
     RestorePoint *point = &export->search.point;
 
     *point = (RestorePoint){.has_time = export->at.ptr != NULL, .needs_key = true};
-    if (!export->search.name.len || !(export->search.target.to.len || export->config_file.len))
-        return fail(export, "holdwater restore --stream needs a target and a stream");
+    if (!export->search.name.len)
+        return fail(export, "holdwater restore --stream needs a stream");
     if (point->has_time && time_parse(export->at, &point->time_ns) != OK)
         return fail(export, "--at takes a time such as 2026-12-01T09:00:00Z");
     if (export->history.ptr && !history_key_parse(export->history, &export->search.history))
@@ -166,7 +176,7 @@ int export_command_run(const Arguments *arguments) {
     (void)process_raise_file_limit();
     log_set_level(LOG_FATAL); /* restored replicas call themselves damaged */
     read_flags(&export, arguments);
-    const bool is_written = prepare(&export) && run(&export);
+    const bool is_written = find_config(&export, arguments) && prepare(&export) && run(&export);
     if (export.error.len) {
         buf_append_char(&head, '{');
         json_add_text(&head, "error", slice_trim(buf_slice(&export.error)));
@@ -175,6 +185,7 @@ int export_command_run(const Arguments *arguments) {
     }
     options_free(export.options);
     mem_free(export.key);
+    buf_done(&export.found_config);
     buf_done(&export.error);
     buf_done(&head);
     return is_written ? STORE_WHOLE : STORE_NOT_DONE;

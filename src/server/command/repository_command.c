@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <inttypes.h>
 
+#include "io/clock.h"
 #include "io/disk.h"
 #include "io/path_check.h"
 #include "io/process.h"
@@ -65,6 +66,10 @@ static Status choose_server(OpenTarget *source, Slice server, Buf *out_error) {
     if (source->chosen_count)
         return OK;
     buf_printf(out_error, "%s has no backup", target_name(source->target));
+    if (!source->all.len && source->command->is_of_operator &&
+        !target_is_s3(source->command->job.target.to))
+        buf_append_lit(out_error, ". If each host has that folder, run this on a host, with -c "
+                                  "/etc/holdwater/holdwater.conf");
     if (source->all.len) {
         buf_printf(out_error, " of server \"%.*s\", only of ", SLICE_ARG(server));
         write_servers(source, out_error);
@@ -106,6 +111,26 @@ Status open_target_find_missing(OpenTarget *source, Buf *out_error) {
         buf_append(out_error, slice_of_text(target_error(source->target)));
     buf_done(&folders);
     return status;
+}
+
+bool open_target_has_alive(const OpenTarget *source, uint64_t history) {
+    const int64_t now_ns = clock_wall_ns();
+    bool is_found = false, has_ended = false;
+    for (size_t i = 0; i < source->all.len; i++) {
+        Histories related = histories_find(&source->all, &source->all.at[i]);
+        const KnownHistory *known = histories_get(&related, history);
+        is_found |= known != NULL;
+        has_ended |=
+            known && history_liveness(&source->all, &related, known, now_ns) == LIVENESS_OVERDUE;
+        vec_done(&related);
+    }
+    return is_found && !has_ended;
+}
+
+int open_target_fail(const OpenTarget *source, Buf *out) {
+    buf_clear(out);
+    buf_append(out, slice_of_text(target_error(source->target)));
+    return STORE_NOT_DONE;
 }
 
 void open_target_done(OpenTarget *source) {

@@ -13,7 +13,8 @@ typedef struct RepositoryCommand {
     uint64_t history;        /* the key of the one to restore or remove; 0: none is named */
     Slice key_before;        /* its prev_key */
     bool is_own_store;       /* the directory is that server's */
-    bool is_json;
+    bool is_of_operator;     /* the operator's folder has led to that file */
+    bool is_json, is_forced;
 } RepositoryCommand;
 
 #define HISTORY_KEY_EXPECTED                                                                       \

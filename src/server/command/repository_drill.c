@@ -12,14 +12,13 @@
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
 #include "server/backup/download.h"
+#include "server/backup/membership.h"
 #include "server/command/check_command.h"
 #include "server/command/import_command.h"
 #include "server/command/object_check.h"
 #include "server/command/repository_private.h"
 #include "server/command/work_dir.h"
 #include "store/format/path.h"
-
-enum { AGE_GRACE_S = 10 }; /* beyond two intervals, as for an overdue backup */
 
 typedef struct Counts {
     uint64_t messages, bytes, objects, consumers, last_seq;
@@ -38,6 +37,7 @@ typedef struct Drill {
     RestoreChoice choice; /* of the last server */
     int64_t began_ns;
     uint64_t began_mono_ns, servers;
+    uint64_t overdue_servers;
     Buf errors, warnings; /* lines */
 
     /* What is being read. */
@@ -157,20 +157,58 @@ static void restore_and_read(Drill *drill, Repository *repository, const char *w
     buf_done(&download.damages);
 }
 
+/* The newest that goes on from the chosen one. That of a member that waits for its cluster has
+ * nothing new. */
+static const BackupName *last_backup(const Drill *drill, const Repository *repository) {
+    const BackupName *last = drill->choice.after ? drill->choice.after : drill->choice.before;
+    for (const BackupName *next = last + 1; next < repository->backups.at + repository->backups.len;
+         next++)
+        if (next->owner == last->owner && next->state != BACKUP_RESTORING)
+            last = next;
+    return last;
+}
+
+/* The schedule of -c stands in for one that the target does not show. */
+static void check_age(Drill *drill, Repository *repository) {
+    const OpenTarget *source = &drill->source;
+    const int64_t every_ns = source->command->job.every_ns;
+    const BackupName *last = last_backup(drill, repository);
+    const Liveness liveness = liveness_of(repository, last, drill->began_ns);
+    bool is_removed = false;
+
+    if (liveness == LIVENESS_ALIVE ||
+        (liveness == LIVENESS_UNKNOWN &&
+         !(every_ns && liveness_is_overdue(last->time_ns, every_ns, drill->began_ns))))
+        return;
+    if (!source->is_one_server &&
+        membership_is_removed(source->all.at, source->all.len, repository, &is_removed) != OK)
+        note(drill, &drill->errors, LIT(""), slice_of_text(target_error(source->target)));
+    Buf *out = is_removed ? &drill->warnings : &drill->errors;
+    drill->overdue_servers += !is_removed;
+    buf_printf(out, "backup of %s: the last one is of ", drill->server);
+    time_write(out, last->time_ns / NS_PER_S * NS_PER_S);
+    buf_append(out, is_removed ? LIT(", and the server was removed. Delete its folder when you no "
+                                     "longer need it\n")
+                               : LIT(", older than two intervals. `holdwater backup --cluster` "
+                                     "makes one, or says why it cannot\n"));
+}
+
 /* False: out_error says why there is no result. */
 static bool drill_servers(Drill *drill, const char *work_dir, Buf *out_error) {
     OpenTarget *source = &drill->source;
-    const RestoreWish wish = {.history = source->command->history};
+    const RestoreWish wish = {.history = source->command->history, .now_ns = drill->began_ns};
     for (size_t i = 0; i < source->chosen_count && !is_stopped(drill); i++) {
         drill->server = source->chosen[i].folder;
         const Status status =
             restore_choose(&source->all, &source->chosen[i], wish, out_error, &drill->choice);
         if (status == ERR_EXISTS)
             return false;
-        if (status == OK)
+        if (status == OK) {
             restore_and_read(drill, &source->chosen[i], work_dir);
-        else
+            check_age(drill, &source->chosen[i]);
+        } else {
             buf_printf(&drill->errors, "%s\n", buf_text(out_error));
+        }
         buf_clear(out_error);
     }
     if (is_stopped(drill) || drill->servers == 0)
@@ -191,7 +229,7 @@ static int by_label(const void *a, const void *b) {
 }
 
 static void judge(Drill *drill) {
-    const uint64_t every_s = (uint64_t)drill->source.command->job.every_ns / NS_PER_S;
+    const int64_t every_ns = drill->source.command->job.every_ns;
     sort_vec(&drill->streams, by_label);
     for (size_t i = 0; i < drill->streams.len; i++)
         if (drill->streams.at[i]->copies == 0)
@@ -201,7 +239,8 @@ static void judge(Drill *drill) {
         buf_append_lit(&drill->errors, "the backups have no stream\n");
     report_lines(&drill->errors, false, NULL, "no complete backup of server",
                  &drill->source.missing);
-    if (every_s && age_s(drill) > 2 * every_s + AGE_GRACE_S)
+    if (every_ns && !drill->overdue_servers &&
+        liveness_is_overdue(drill->choice.time_ns, every_ns, drill->began_ns))
         buf_append_lit(&drill->errors, "the point is older than two intervals of the schedule\n");
 }
 
@@ -238,6 +277,11 @@ static void write_text(const Drill *drill, double took_s, Buf *out) {
                    "%-32.*s %6" PRIu64 " %12" PRIu64 " %15" PRIu64 " %10" PRIu64 " %9" PRIu64 "\n",
                    SLICE_ARG(stream->label), stream->copies, counts->messages, counts->bytes,
                    counts->objects, counts->consumers);
+    }
+    if (drill->choice.has_other_histories) {
+        buf_append_lit(out, "history ");
+        known_history_write(out, &drill->choice.history);
+        buf_append_char(out, '\n');
     }
     buf_append_lit(out, "point in time: ");
     time_write(out, drill->choice.time_ns / NS_PER_S * NS_PER_S);

@@ -1,4 +1,4 @@
-/* The commands that show or remove the backups in a target. */
+/* The commands that show the backups in a target, or accept their loss. */
 #include <inttypes.h>
 
 #include "io/clock.h"
@@ -6,7 +6,6 @@
 #include "proto/timefmt.h"
 #include "server/backup/histories.h"
 #include "server/backup/repository_index.h"
-#include "server/backup/retention.h"
 #include "server/backup/verify.h"
 #include "server/command/check_command.h"
 #include "server/command/repository_private.h"
@@ -19,12 +18,6 @@ typedef struct Listing {
     Buf gaps; /* lines, or a JSON array without its end */
     Buf *out;
 } Listing;
-
-static int fail(const OpenTarget *source, Buf *out) {
-    buf_clear(out);
-    buf_append(out, slice_of_text(target_error(source->target)));
-    return STORE_NOT_DONE;
-}
 
 /* ---- --list and --verify ---- */
 
@@ -138,7 +131,9 @@ static void write_summary(const Listing *listing, const Repository *repository, 
             continue;
         first = count++ ? first : i;
         last = i;
-        good += strcmp(state_of(listing, repository, i), backup_state_name(BACKUP_OK)) == 0;
+        const char *state = state_of(listing, repository, i);
+        good += strcmp(state, backup_state_name(BACKUP_OK)) == 0 ||
+                strcmp(state, backup_state_name(BACKUP_EMPTY)) == 0;
     }
     if (count == 0)
         return;
@@ -175,7 +170,12 @@ static Status list_server(Listing *listing, Repository *repository) {
     return status;
 }
 
-static void write_histories_json(Buf *out, const Histories *histories) {
+static bool is_alive(const Listing *listing, size_t at) {
+    return open_target_has_alive(&listing->source, listing->histories.at[at].key);
+}
+
+static void write_histories_json(Buf *out, const Listing *listing) {
+    const Histories *histories = &listing->histories;
     buf_append_lit(out, "],\"histories\":[");
     for (size_t i = 0; i < histories->len; i++) {
         const BackupName *newest = histories->at[i].newest;
@@ -187,18 +187,20 @@ static void write_histories_json(Buf *out, const Histories *histories) {
             json_add_time(out, "began", (int64_t)newest->history.id);
         }
         json_add_time(out, "last_backup", newest->time_ns);
+        json_add_bool(out, "alive", is_alive(listing, i));
         buf_append_char(out, '}');
     }
     buf_append_char(out, ']');
 }
 
-static void write_histories_text(Buf *out, const Histories *histories) {
+static void write_histories_text(Buf *out, const Listing *listing) {
+    const Histories *histories = &listing->histories;
     if (histories->len < 2)
         return;
     for (size_t i = 0; i < histories->len; i++) {
         buf_append_lit(out, "history ");
         known_history_write(out, &histories->at[i]);
-        buf_append_char(out, '\n');
+        buf_append(out, is_alive(listing, i) ? LIT(" is alive\n") : LIT(" has ended\n"));
     }
     buf_append_lit(out, "A history that has ended keeps its backups until you run `holdwater "
                         "backup --remove-history ID`\n");
@@ -220,9 +222,9 @@ static int list(Listing *listing) {
     buf_append(&listing->gaps, is_json ? LIT("],\"gaps\":[") : LIT(""));
     for (size_t i = 0; i < source->chosen_count; i++)
         if (list_server(listing, &source->chosen[i]) != OK)
-            return fail(source, out);
+            return open_target_fail(source, out);
     buf_append(out, buf_slice(&listing->gaps));
-    (is_json ? write_histories_json : write_histories_text)(out, &listing->histories);
+    (is_json ? write_histories_json : write_histories_text)(out, listing);
     report_lines(out, is_json, "missing_servers", "error: no complete backup of server",
                  &source->missing);
     const bool is_whole = !source->missing.len && !listing->verified.damages.len;
@@ -257,59 +259,6 @@ int repository_command_list(const RepositoryCommand *command, bool is_verify, Bu
     return code;
 }
 
-/* ---- --remove-history ---- */
-
-/* Whether a related history has made a backup since this one's last. One that still waits for its
- * cluster has replaced nothing. */
-static bool is_outlived(const Histories *related, const KnownHistory *history) {
-    for (size_t i = 0; i < related->len; i++)
-        if (related->at[i].newest->time_ns > history->newest->time_ns &&
-            related->at[i].newest->state != BACKUP_RESTORING)
-            return true;
-    return false;
-}
-
-static bool may_remove(const OpenTarget *source, uint64_t key, Buf *out_error) {
-    bool is_found = false, has_ended = false;
-    for (size_t i = 0; i < source->chosen_count; i++) {
-        Histories related = histories_find(&source->all, &source->chosen[i]);
-        const KnownHistory *history = histories_get(&related, key);
-        is_found |= history != NULL;
-        has_ended |= history && is_outlived(&related, history);
-        vec_done(&related);
-    }
-    if (!has_ended)
-        buf_printf(
-            out_error, "history %016" PRIx64 " %s", key,
-            is_found
-                ? "has the newest backup. If it has ended, first back up the servers that go on"
-                : "has no backup here");
-    return has_ended;
-}
-
-static int remove_history(const OpenTarget *source, Buf *out) {
-    const uint64_t key = source->command->history;
-    uint64_t removed = 0;
-    if (!may_remove(source, key, out))
-        return STORE_NOT_DONE;
-    for (size_t i = 0; i < source->chosen_count; i++)
-        if (retention_remove_history(&source->chosen[i], key, &removed) != OK)
-            return fail(source, out);
-    buf_printf(out,
-               source->command->is_json ? "{\"done\":true,\"backups_removed\":%" PRIu64 "}\n"
-                                        : "%" PRIu64 " backups removed\n",
-               removed);
-    return STORE_WHOLE;
-}
-
-int repository_command_remove_history(const RepositoryCommand *command, Buf *out) {
-    OpenTarget source;
-    const int code = open_target_init(command, out, &source) == OK ? remove_history(&source, out)
-                                                                   : STORE_NOT_DONE;
-    open_target_done(&source);
-    return code;
-}
-
 /* ---- --accept-loss ---- */
 
 static Status forget_lost(Repository *repository, size_t *count) {
@@ -337,7 +286,7 @@ int repository_command_accept_loss(const RepositoryCommand *command, Buf *out) {
     int code = open_target_init(command, out, &source) == OK ? STORE_WHOLE : STORE_NOT_DONE;
     for (size_t i = 0; i < source.chosen_count && code == STORE_WHOLE; i++)
         if (forget_lost(&source.chosen[i], &count) != OK)
-            code = fail(&source, out);
+            code = open_target_fail(&source, out);
     if (code == STORE_WHOLE)
         buf_printf(out,
                    command->is_json ? "{\"done\":true,\"backups_lost\":%zu}\n"

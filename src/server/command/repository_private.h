@@ -24,6 +24,10 @@ void open_target_done(OpenTarget *source);
 MUST_CHECK Status open_target_choose_cluster(OpenTarget *source, Buf *out_error);
 /* Sets source->missing. */
 MUST_CHECK Status open_target_find_missing(OpenTarget *source, Buf *out_error);
+/* Judges that history among those of its own servers: other clusters may share the target. */
+bool open_target_has_alive(const OpenTarget *source, uint64_t history);
+/* Replaces out with the target's error. Returns STORE_NOT_DONE. */
+int open_target_fail(const OpenTarget *source, Buf *out);
 Slice open_target_server(const OpenTarget *source, const Repository *repository);
 
 /* Each line with that label, or as the JSON member `name`. */

@@ -19,6 +19,7 @@
 #include "server/backup/plain_backup.h"
 #include "server/command/check_command.h"
 #include "server/command/import_command.h"
+#include "server/command/operator_config.h"
 #include "server/command/repository_command.h"
 #include "server/command/restore_notes.h"
 #include "server/command/restore_plan.h"
@@ -40,8 +41,9 @@ typedef struct Words {
     const char *words[WORDS_MAX]; /* without options */
     int count;
     bool is_json, is_repair, is_plan, is_standalone, is_list, is_verify, is_drill, accepts_loss;
-    bool if_empty;
-    bool is_own_store; /* DIR is that of a configuration with a server_name */
+    bool if_empty, is_forced;
+    bool is_of_operator; /* as in RepositoryCommand */
+    bool is_own_store;   /* DIR is that of a configuration with a server_name */
     const char *at, *seq, *key_file, *history, *removed_history, *work_dir;
     const char *config_file, *server, *keep, *endpoint, *region, *ca_file, *credentials_file;
     const RepositoryCommand *repository; /* NULL: the target is a plain backup */
@@ -400,6 +402,7 @@ static Words read_words(const Arguments *arguments) {
         .is_verify = flag_is_given(arguments, "verify"),
         .accepts_loss = flag_is_given(arguments, "accept-loss"),
         .is_drill = flag_is_given(arguments, "drill"),
+        .is_forced = flag_is_given(arguments, "force"),
         .if_empty = flag_is_given(arguments, "if-empty"),
     };
     ASSERT(arguments->words.len < WORDS_MAX);
@@ -482,6 +485,8 @@ static int run_on_repository(Words words, const BackupBlock *block, Slice server
                                  .own_server = server,
                                  .is_own_store = words.is_own_store,
                                  .key_before = words.key_before,
+                                 .is_of_operator = words.is_of_operator,
+                                 .is_forced = words.is_forced,
                                  .is_json = words.is_json};
     BackupJob *job = &command.job;
     *job = (BackupJob){
@@ -564,6 +569,20 @@ static int run_with_config_file(const Words *words) {
     return code;
 }
 
+static int run_as_operator(Words words) {
+    Buf file = {0}, error = {0};
+    const Status status = operator_config_find(words.arguments, &file, &error);
+    words.config_file = buf_text(&file);
+    words.is_of_operator = true;
+    const int code = status == OK ? run_with_config_file(&words)
+                     : status == ERR_NOT_FOUND
+                         ? arguments_refuse(words.arguments, OPERATOR_CONFIG_NO_TARGET)
+                         : not_done(&words, ERR_SYNTAX, buf_text(&error));
+    buf_done(&file);
+    buf_done(&error);
+    return code;
+}
+
 static int choose_target_and_run(const Words *words) {
     const char *target = words->words[target_index(words)];
     const bool has_s3_flags =
@@ -573,7 +592,8 @@ static int choose_target_and_run(const Words *words) {
     if (!has_target(words))
         return run(words);
     if (!target)
-        return wrong_count(words);
+        return acts_on_target(words) || words->is_plan ? run_as_operator(*words)
+                                                       : wrong_count(words);
     if (has_s3_flags && !target_is_s3(slice_of_text(target)))
         return arguments_refuse(words->arguments,
                                 "the options for S3 need a TARGET that begins with s3://");
@@ -585,6 +605,20 @@ static int choose_target_and_run(const Words *words) {
         return not_done(words, ERR_EXISTS,
                         "these options are for a repository, not for a store or a plain backup");
     return run_on_repository(*words, &(BackupBlock){0}, (Slice){0});
+}
+
+void store_command_take_word(int argc, char **argv) {
+    static char flags[][sizeof "--remove-history"] = {"--list", "--verify", "--drill",
+                                                      "--accept-loss", "--remove-history"};
+    if (argc < 3 || strcmp(argv[1], "backup") != 0)
+        return;
+    for (size_t i = 0; i < sizeof flags / sizeof flags[0]; i++) {
+        if (strcmp(argv[2], flags[i] + strlen("--")) != 0)
+            continue;
+        CLEANUP(path_free) char *dir = store_path_find(argv[2]);
+        if (!store_path_may_have(dir) && !repository_command_is_for(argv[2]))
+            argv[2] = flags[i];
+    }
 }
 
 int store_command_run(const Arguments *arguments) {

@@ -6,3 +6,5 @@
 #include "cli/arguments.h"
 
 int store_command_run(const Arguments *arguments);
+/* Turns "backup list" into "backup --list", and so on, unless a store or target has that name. */
+void store_command_take_word(int argc, char **argv);

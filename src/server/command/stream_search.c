@@ -3,6 +3,7 @@
 #include <ftw.h>
 #include <stdio.h>
 
+#include "io/clock.h"
 #include "io/disk.h"
 #include "io/path_check.h"
 #include "jetstream/catalog/store_summary.h"
@@ -33,6 +34,7 @@ static void copy_done(StreamCopy *copy) {
         (void)nftw(copy->dir, remove_entry, OPEN_FOLDERS_MAX, FTW_DEPTH | FTW_PHYS);
     path_free(copy->dir);
     mem_free(copy->server);
+    map64_done(&copy->next_indexes);
     buf_done(&copy->warnings);
     buf_done(&copy->facts.config);
     buf_done(&copy->facts.problems);
@@ -82,6 +84,13 @@ static bool is_better(const StreamCopy *a, const StreamCopy *b) {
     if (stream_copy_is_whole(a) != stream_copy_is_whole(b))
         return stream_copy_is_whole(a);
     return is_ahead(a, b) || (!is_ahead(b, a) && a->time_ns > b->time_ns);
+}
+
+/* A replica may have lagged at the time asked for, whatever the age of its backup. It has not if
+ * the very next entry of its log is later than that time. */
+static bool is_unbeatable(const StreamSearch *search, const StreamCopy *copy) {
+    return copy->stream && stream_copy_is_whole(copy) && !stream_search_misses_time(search, copy) &&
+           (uintptr_t)map64_get(&copy->next_indexes, copy->group) == copy->facts.index + 1;
 }
 
 /* Leaves the other one in copy. */
@@ -134,8 +143,10 @@ static void open_copy(StreamSearch *search, StreamCopy *copy) {
     for (size_t i = 0; i < summary.streams.len; i++) {
         const StreamSummary *stream = summary.streams.at[i];
         if (slice_equal(stream->account, search->account) &&
-            slice_equal(stream->name, search->name))
+            slice_equal(stream->name, search->name)) {
             copy->rescue_epoch = stream->assignment.rescue_epoch;
+            copy->group = stream->group;
+        }
     }
     store_summary_done(&summary);
     if (copy->facts.corrupt_messages)
@@ -203,7 +214,7 @@ static void on_folder(void *cookie, const char *name, bool is_dir) {
 /* False: the operator must choose a history. */
 static bool search_repository(StreamSearch *search, const Repositories *all, Repository *own) {
     const RestoreWish wish = {search->point.has_time, search->point.time_ns, .is_alone = true,
-                              search->history};
+                              search->history, clock_wall_ns()};
     StreamCopy copy = copy_begin(search, own->folder);
     Download download = {own, .dir = copy.dir, .key = search->point.key, .needs_key = true,
                          .key_before = search->key_before};
@@ -214,12 +225,15 @@ static bool search_repository(StreamSearch *search, const Repositories *all, Rep
     const bool is_ambiguous = status == ERR_EXISTS;
     note(status == ERR_NOT_FOUND ? &search->absences : &search->problems, &copy, buf_slice(&why));
     if (status == OK) {
+        const BackupName *source = choice->after ? choice->after : choice->before;
+        if (wish.has_time && backup_history_key(source) == choice->history.key)
+            download.out_next_indexes = &copy.next_indexes;
         status = download_run(&download);
         copy.time_ns = download.reached_ns;
         copy.is_in_gap = download.is_in_gap;
         note(status == OK ? &copy.warnings : &search->problems, &copy,
              buf_slice(&download.warnings));
-        copy.history_id = (choice->after ? choice->after : choice->before)->history.id;
+        copy.history_id = source->history.id;
         if (copy.history_id > (uint64_t)choice->time_ns) /* it began after the point */
             copy.history_id = choice->before ? choice->before->history.id : 0;
         copy.is_store_damaged = download.damages.len > 0;
@@ -245,7 +259,8 @@ static void search_repositories(StreamSearch *search) {
         repositories_list(target, &all) != OK)
         buf_printf(&search->problems, "%s\n", target_error(target));
     search->server = job.server;
-    for (size_t i = 0, count = search->problems.len ? 0 : all.len; i < count; i++)
+    for (size_t i = 0, count = search->problems.len ? 0 : all.len;
+         i < count && !is_unbeatable(search, &search->best); i++)
         if (is_wanted(search, all.at[i].folder) && !search_repository(search, &all, &all.at[i])) {
             copy_done(&search->best);
             search->best = (StreamCopy){0};

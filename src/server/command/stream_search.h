@@ -1,5 +1,6 @@
 /* StreamSearch: finds the best copy of one stream in the backups of all servers. It restores each
- * store in turn, and keeps at most two at a time. Blocks. */
+ * store in turn, and keeps at most two at a time. In a repository it stops at a copy that has all
+ * of the stream up to the time asked for. Blocks. */
 #pragma once
 
 #include "jetstream/takeover/standalone.h"
@@ -13,8 +14,10 @@ typedef struct StreamCopy {
     bool is_in_gap;        /* as in Download */
     Buf warnings;          /* lines */
     uint32_t rescue_epoch; /* of the stream's assignment */
-    uint64_t history_id;   /* of the backup */
-    StoredStream *stream;  /* NULL: there is no copy */
+    uint32_t group;
+    Map64 next_indexes;   /* as in RestorePoint; empty unless the backup is of the chosen history */
+    uint64_t history_id;  /* of the backup */
+    StoredStream *stream; /* NULL: there is no copy */
     StoredStreamFacts facts;
 } StreamCopy;
 

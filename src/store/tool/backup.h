@@ -14,6 +14,7 @@
 #include <stdint.h>
 
 #include "base/buf.h"
+#include "base/map.h"
 #include "base/status.h"
 #include "io/atomic_count.h"
 
@@ -77,6 +78,9 @@ typedef struct RestorePoint {
     /* The download lacks chunks of these segments. Their missing blocks are damage, and no gap. */
     const uint64_t *damaged_segments;
     size_t damaged_count;
+    /* May be NULL. Gets the index of each group's first entry that is left out, if that entry is
+     * itself later than time_ns. */
+    Map64 *out_next_indexes;
 } RestorePoint;
 typedef struct RestoreReport {
     uint64_t segments, records, last_block, checkpoint;

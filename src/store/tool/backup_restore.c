@@ -88,8 +88,12 @@ static void note_after(Restoring *restoring, const Record *record) {
     if (changes_state_without_index(record) &&
         restoring->latest_ns - restoring->cut_ns < CHECKPOINT_NS_MAX)
         restoring->needs_finished_checkpoint = true;
-    if (!record_is_note(record) && !map64_get(&restoring->after, record->group))
-        map64_put(&restoring->after, record->group, (void *)(uintptr_t)record->index);
+    if (record_is_note(record) || map64_get(&restoring->after, record->group))
+        return;
+    void *index = (void *)(uintptr_t)record->index;
+    map64_put(&restoring->after, record->group, index);
+    if (restoring->point->out_next_indexes && record->time_ns > restoring->point->time_ns)
+        map64_put(restoring->point->out_next_indexes, record->group, index);
 }
 
 /* Counts the records before the cut. Those behind it show which checkpoints are too new. */

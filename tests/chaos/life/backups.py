@@ -51,7 +51,7 @@ def restore_on_other_hosts(life):
     back_up(life)
     backups = report(life, "backup", "--list")["backups"]
     for history in {backup["history"] for backup in backups} - {max(backups, key=lambda backup: backup["time"])["history"]}:
-        report(life, "backup", "--remove-history", history)
+        report(life, "backup", "--remove-history", history, "--force")
 
 
 def restore_servers(life, whom, saved, *flags, replace=lambda node: node.volume.replace()):
@@ -128,5 +128,5 @@ def rehearse(life):
     assert all(backup in after for backup in before), f"of {before} there is {after}"
     ours = {backup["history"] for backup in (*before, max(after, key=lambda backup: backup["time"]))}
     assert (theirs := {backup["history"] for backup in after} - ours), f"the rehearsal has no history of its own: {after}"
-    for history in theirs:
-        report(life, "backup", "--remove-history", history)
+    for history in theirs:  # the schedule is a year, so it still counts as alive
+        report(life, "backup", "--remove-history", history, "--force")

@@ -1,0 +1,13 @@
+/* The configuration of a server, as `holdwater init` has written it beside the operator's folder.
+ * It has the target of the backups and their keys. */
+#pragma once
+
+#include "base/status.h"
+#include "cli/arguments.h"
+
+#define OPERATOR_CONFIG_NO_TARGET                                                                  \
+    "give TARGET or -c FILE, or source env.sh of the operator's folder"
+
+/* Of the first host that has one. ERR_NOT_FOUND: neither --operator-dir nor HOLDWATER_OPERATOR_DIR
+ * names a folder. After another failure out_error has the reason. */
+MUST_CHECK Status operator_config_find(const Arguments *arguments, Buf *out_path, Buf *out_error);
