@@ -9,7 +9,8 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from replicas import administer, create_filled, lead_from, messages_of, until_on, wipe
+from repair_command_tests import repair
+from replicas import create_filled, lead_from, messages_of, until_on, wipe
 from rig import ACCOUNTS, SYSTEM, ask, healthy_cluster, store
 from run import test
 from server import Server, until
@@ -111,7 +112,7 @@ def stores_of_different_points_wait_for_an_operator(context):
         with n3.wire() as wire:  # a request is held for longer than a rescue takes
             assert wire.api("STREAM.NAMES")["error"]["err_code"] == 10008
         assert all("different points" in member.health()[1]["error"] for member in cluster)
-        administer(n1, "META.RESCUE", {"quorum_needed": 2})
+        assert "Done: " in repair(n1, "rescue --force", None)
         until(lambda: n3.get("/jsz")["meta_cluster"].get("leader"), "the rescue")
         restore([at, at, at])
         cluster.until_healthy()

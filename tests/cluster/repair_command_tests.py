@@ -4,7 +4,7 @@ import os
 import re
 import subprocess
 
-from replicas import configure, create_filled, messages_of, until_on
+from replicas import configure, create_filled, messages_of, until_on, wipe
 from replicated import store_of
 from rig import ask, healthy_cluster, store
 from run import test
@@ -77,6 +77,28 @@ def a_stream_is_scaled_and_a_move_is_cancelled(context):
         until(lambda: "A > T is being moved" in repair(n1, "cancel-move T --dry-run", None), "the move")
         assert "Done" in repair(n1, "cancel-move T --force", 0)
         until_on(wire, "T", "n1")
+
+
+@test(only_ours=True)
+def a_rescue_continues_without_servers_that_stay_down(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        n1, n2, n3 = cluster
+        messages = create_filled(wire, "S", 3)
+        create_filled(wire, "ALONE", 1, ["on:n3"])
+        until_on(wire, "S", 3)
+        n2.kill(), n3.kill()
+        until(lambda: "no majority" in n1.get("/clusterz")["cluster"].get("summary", ""), "the outage")
+
+        with healthy_cluster(context.binary) as others:  # as the other side of a cut would answer
+            assert "no rescue is needed" in repair(n1, f"rescue --force --server {n1.url},{others['n1'].url}", 2)
+        said = repair(n1, "rescue --force", 1)
+        assert "n2: cannot be reached" in said and "A > ALONE: n3 is offline" in said.partition("do not serve yet")[2], said
+        assert "A > S: n2 and n3 are offline" in said.partition("do not serve yet")[2], said
+        for member in n2, n3:
+            wipe(member)
+            member.start()
+        until_on(wire, "S", "n1 n2 n3")
+        assert messages_of(wire, "S") == messages and store(wire, "S", "new")
 
 
 @test(only_ours=True)

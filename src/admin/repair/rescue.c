@@ -36,10 +36,13 @@ static bool awaits_lost_store(const json_t *stream) {
            view_awaited_server(stream, "other_store");
 }
 
-/* Such a stream needs only time. */
+static bool is_rescued(const json_t *stream) {
+    return is_stopped(stream) && number_of(stream, "replicas") > 1;
+}
+
+/* A server that is offline is still awaited after a rescue, until it is replaced or removed. */
 static bool is_recovering(const json_t *stream) {
-    return is_stopped(stream) && !view_awaited_server(stream, "offline") &&
-           number_of(stream, "replicas") > 1;
+    return is_rescued(stream) && !view_awaited_server(stream, "offline");
 }
 
 static size_t count_streams(const json_t *view, bool (*is_counted)(const json_t *stream)) {
@@ -131,9 +134,10 @@ static bool check_need(Repair *repair) {
                          "only the region %s is missing. Run `holdwater failover`, which "
                          "continues its streams from their read replicas",
                          only_lost_region(view));
-    return count_in_state(view, "online") < servers ||
-           side_fail(side,
-                     "no rescue is needed: all servers are online, and are electing a leader");
+    /* Only the server knows which of those that are online have a vote. */
+    return count_in_state(view, "online") * 2 <= servers ||
+           strstr(text_of(view_cluster(view), "summary"), "no majority") ||
+           side_fail(side, "no rescue is needed: a majority is online, and is electing a leader");
 }
 
 /* ---- output ---- */
@@ -151,10 +155,6 @@ static void print_streams(const json_t *view, bool (*is_shown)(const json_t *str
     }
     if (count > REPAIR_LINES_MAX)
         (void)printf("  and %zu more\n", count - REPAIR_LINES_MAX);
-}
-
-static bool is_rescued(const json_t *stream) {
-    return is_stopped(stream) && number_of(stream, "replicas") > 1;
 }
 
 static void print_plan(const json_t *view) {
@@ -176,6 +176,9 @@ static void print_plan(const json_t *view) {
     if (count_streams(view, is_shown))
         (void)puts("These streams continue from their newest remaining replica, or begin empty:");
     print_streams(view, is_shown, "");
+    if (count_streams(view, is_shown) && count_in_state(view, "offline"))
+        (void)puts(
+            "Those that need an offline server wait until you start it empty, or remove it.");
     (void)puts(
         "The writes that only the lost stores had are lost, even acknowledged ones. Starting\n"
         "the servers with those stores instead would lose nothing.");
@@ -228,7 +231,7 @@ static RepairEnd await_streams(Repair *repair) {
                  "Done: %s is the meta leader. Restart the watchers of the rescued streams.\n",
                  text_of(view_cluster(repair->view), "meta_leader"));
     if (count_streams(repair->view, is_stopped) == 0) {
-        (void)puts("All streams serve. `holdwater status --wait` returns when they have their "
+        (void)puts("All streams serve. `holdwater status` tells what they need to have all their "
                    "replicas again.");
         return REPAIR_DONE;
     }
