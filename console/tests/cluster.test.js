@@ -41,7 +41,7 @@ export default {
     await user.seesColumn("Servers", ["online", "online", "offline"], 2);
 
     await n1.kill();
-    await user.reads(banner, /no majority: n1 and n2 are offline.*nats server cluster rescue/);
+    await user.reads(banner, /no majority: n1 and n2 are offline.*holdwater rescue/);
     await user.follow("Overview");
     await user.seesColumn("Servers", ["no leader", "offline", "offline"], 3);
     await user.follow("Key-value");

@@ -47,7 +47,7 @@ admin_sources = files(
   'side.c',
   'side_open.c',
   'status/status_command.c',
-  'status/status_logins.c',
+  'status/status_earlier.c',
   'status/status_report.c',
   'status/status_screen.c',
   'terminal.c',

@@ -1,4 +1,4 @@
-/* /clusterz: the servers of the cluster, and the streams that are not healthy. */
+/* /clusterz: the findings, the servers of the cluster, and the streams that are not healthy. */
 #include "base/mem.h"
 #include "jetstream/catalog/health/diagnosis_text.h"
 #include "jetstream/catalog/health/risk_text.h"
@@ -6,6 +6,7 @@
 #include "monitor/gather.h"
 #include "monitor/monitor.h"
 #include "monitor/monitor_pages.h"
+#include "monitor/verdict.h"
 #include "proto/json_members.h"
 
 enum { STREAMS_DEFAULT = 1024 };
@@ -13,6 +14,7 @@ enum { STREAMS_DEFAULT = 1024 };
 typedef struct Clusterz {
     Gather gather;
     SettledCheck settled;
+    Verdict verdict;
     Page *page;
     const MonitorFacts *facts;
     Buf account, stream;
@@ -25,8 +27,24 @@ static void visit(Gather *gather, Worker *here) {
     Clusterz *all = CONTAINER_OF(gather, Clusterz, gather);
     const DiagnosisQuery query = {buf_slice(&all->account), buf_slice(&all->stream), all->limit};
 
-    if (here->jetstream && here->jetstream->catalog)
+    if (!here->jetstream)
+        return;
+    verdict_visit(&all->verdict, here->jetstream);
+    if (here->jetstream->catalog)
         all->diagnosis = diagnosis_new_with(here->jetstream->catalog, query, all->parts);
+}
+
+static void write_use(Buf *out, const ResourceUse *use) {
+    buf_append_lit(out, ",\"use\":{");
+    if (use->disk_size) {
+        json_add_u64(out, "disk_used_bytes", use->disk_used);
+        json_add_u64(out, "disk_size_bytes", use->disk_size);
+    }
+    if (use->memory_size) {
+        json_add_u64(out, "memory_used_bytes", use->memory_used);
+        json_add_u64(out, "memory_limit_bytes", use->memory_size);
+    }
+    buf_append_char(out, '}');
 }
 
 static void write_server(Buf *out, const Diagnosis *diagnosis, const ServerDiagnosis *server) {
@@ -40,6 +58,8 @@ static void write_server(Buf *out, const Diagnosis *diagnosis, const ServerDiagn
     if (server->is_evacuated) {
         Buf text = {0};
         diagnosis_write_evacuation(&text, server);
+        buf_append_char(&text, '.');
+        diagnosis_write_evacuation_remedy(&text, server);
         json_add_bool(out, "evacuated", true);
         json_add_text(out, "remedy", buf_slice(&text));
         buf_done(&text);
@@ -51,6 +71,8 @@ static void write_server(Buf *out, const Diagnosis *diagnosis, const ServerDiagn
     json_add_text(out, "release", server->identity.release);
     json_add_text(out, "build", server->identity.build);
     json_add_text_unless_empty(out, "monitor_url", server->identity.monitor_url);
+    if (server->has_report)
+        write_use(out, &server->facts.use);
     if (server->backup.len) {
         json_add_name(out, "backup");
         buf_append(out, server->backup);
@@ -109,10 +131,7 @@ static void write_single_copies(Buf *out, const Diagnosis *diagnosis) {
     }
     buf_append_char(out, ']');
     if (diagnosis->single_copy_total)
-        json_add_text(
-            out, "single_copy_remedy",
-            LIT("Run `holdwater replicate` for all of them, or `nats stream edit NAME --replicas "
-                "3` for one. Set `jetstream { min_replicas: 3 }` for new streams."));
+        json_add_text(out, "single_copy_remedy", LIT(SINGLE_COPY_REMEDY));
 }
 
 static void write_stream_set(Buf *out, const StreamSet *set) {
@@ -183,8 +202,7 @@ static void write_losses(Buf *out, const Diagnosis *diagnosis) {
 }
 
 static Slice status_of(const Diagnosis *diagnosis, Slice unsettled) {
-    if (diagnosis->meta != META_HAS_LEADER || diagnosis->counts[CONDITION_OFFLINE] ||
-        diagnosis->counts[CONDITION_NO_QUORUM] || diagnosis->counts[CONDITION_HELD])
+    if (diagnosis_is_outage(diagnosis))
         return LIT("outage");
     return diagnosis_is_degraded(diagnosis) || unsettled.len ? LIT("degraded") : LIT("ok");
 }
@@ -223,17 +241,33 @@ static void write_cluster(Buf *out, const Diagnosis *diagnosis, Slice unsettled)
     buf_done(&summary);
 }
 
+/* A check that covers only some streams gives no status of the whole. */
+static void write_verdict(Buf *out, Clusterz *all) {
+    Verdict *verdict = &all->verdict;
+
+    verdict_finish(verdict, buf_slice(&all->settled.reason));
+    if (all->account.len == 0 && all->stream.len == 0) {
+        json_add_text(out, "status", verdict_status(verdict));
+        json_add_bool(out, "may_take_server_away", verdict_lets_server_go(verdict));
+    }
+    json_add_name(out, "findings");
+    findings_write_json(out, &verdict->own.findings);
+    write_use(out, &verdict->own.facts.use);
+}
+
 static void finish(Gather *gather) {
     Clusterz *all = CONTAINER_OF(gather, Clusterz, gather);
     Buf *out = &all->page->body;
 
     buf_append_char(out, '{');
     monitor_write_head(out, all->facts);
+    write_verdict(out, all);
     monitor_write_backup(out, all->facts);
     if (all->diagnosis)
         write_cluster(out, all->diagnosis, buf_slice(&all->settled.reason));
     buf_append_char(out, '}');
     page_finish(all->page);
+    verdict_done(&all->verdict);
     diagnosis_free(all->diagnosis);
     buf_done(&all->settled.reason);
     buf_done(&all->account);
@@ -243,7 +277,11 @@ static void finish(Gather *gather) {
 
 static void on_checked(SettledCheck *check) {
     Clusterz *all = CONTAINER_OF(check, Clusterz, settled);
-    gather_start(&all->gather, all->page->home);
+    verdict_begin(&all->verdict);
+    if (monitor_is_recovering(all->facts)) /* the workers do not run yet */
+        finish(&all->gather);
+    else
+        gather_start(&all->gather, all->page->home);
 }
 
 void clusterz_page(Page *page, void *cookie) {
@@ -264,10 +302,12 @@ void clusterz_page(Page *page, void *cookie) {
         buf_append(&all->account, text);
     if (page_text(page, LIT("stream"), &text))
         buf_append(&all->stream, text);
-    all->settled = (SettledCheck){
-        .account = buf_slice(&all->account), .stream = buf_slice(&all->stream), .done = on_checked};
-    if (monitor_is_recovering(all->facts)) /* the workers do not run yet */
-        finish(&all->gather);
+    all->settled = (SettledCheck){.account = buf_slice(&all->account),
+                                  .stream = buf_slice(&all->stream),
+                                  .is_for_findings = true,
+                                  .done = on_checked};
+    if (monitor_is_recovering(all->facts))
+        on_checked(&all->settled);
     else
         settled_check_start(&all->settled, page->home);
 }

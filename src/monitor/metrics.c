@@ -6,7 +6,7 @@
 
 #include "base/mem.h"
 #include "base/vec.h"
-#include "jetstream/catalog/health/health.h"
+#include "jetstream/catalog/health/settled_check.h"
 #include "jetstream/lifecycle/stream.h"
 #include "journal/progress.h"
 #include "journal/store_space.h"
@@ -17,6 +17,7 @@
 #include "monitor/metrics_gateways.h"
 #include "monitor/metrics_store.h"
 #include "monitor/metrics_text.h"
+#include "monitor/verdict.h"
 
 /* Streams and consumers on a page, each, unless it is asked for more. */
 enum { ASSETS_DEFAULT = 1000 };
@@ -37,6 +38,8 @@ typedef struct Metrics {
     ReplicationStats replication;
     GatewayServers gateways;
     Health health;
+    Verdict verdict;
+    Health settled; /* a scrape asks no other server, so this one's answer stands for all */
     AssetSamples assets;
     Buf prefix, account;            /* as asked for */
     VEC(uint64_t) longest_turns_ns; /* by worker */
@@ -55,6 +58,9 @@ static void begin_worker(Metrics *all, Worker *here) {
     monitor_add_usage(here, &all->usage);
     replication_stats_add(&all->replication, js);
     health_visit(&all->health, js);
+    verdict_visit(&all->verdict, js);
+    if (all->verdict.diagnosis && !diagnosis_is_degraded(all->verdict.diagnosis))
+        health_visit(&all->settled, js);
     Status status = journal_shown_health(js->journal);
     if (all->journal != ERR_IO && status != OK)
         all->journal = status;
@@ -185,6 +191,15 @@ static void write_health(Metrics *all, Slice labels, Buf *out) {
                    journal_progress_names(all->facts->monitor->recovery, 0, NULL));
 }
 
+static void write_findings(Metrics *all, Slice labels, Buf *out) {
+    Buf unsettled = {0};
+    settled_check_write_reason(&unsettled, all->facts->monitor->server_name, &all->settled,
+                               all->journal);
+    verdict_finish(&all->verdict, buf_slice(&unsettled));
+    verdict_write_metrics(&all->verdict, labels, out);
+    buf_done(&unsettled);
+}
+
 static void write_turn(Slice common, const char *worker, uint64_t turn_ns, Buf *out) {
     Buf labels = {0};
     buf_append(&labels, common);
@@ -210,6 +225,8 @@ static void metrics_free(Metrics *all) {
     replication_stats_done(&all->replication);
     gateway_servers_done(&all->gateways);
     health_done(&all->health);
+    health_done(&all->settled);
+    verdict_done(&all->verdict);
     asset_samples_done(&all->assets);
     vec_done(&all->by_account);
     vec_done(&all->longest_turns_ns);
@@ -239,6 +256,7 @@ static void write_totals(Metrics *all, Buf *out) {
     if (all->part)
         all->facts->part.write(all->part, all->gather.main, buf_slice(&id), out);
     write_health(all, buf_slice(&id), out);
+    write_findings(all, buf_slice(&id), out);
     write_turns(all, buf_slice(&id), out);
     write_server(all, common, out);
     gateway_servers_finish(&all->gateways);
@@ -313,6 +331,7 @@ static void metrics_page(Page *page, void *cookie) {
     const MetricsFacts *facts = cookie;
     Metrics *all = mem_zalloc(sizeof *all);
     *all = (Metrics){.gather = {.visit = visit, .finish = finish},
+                     .settled.scope = HEALTH_BUSY,
                      .page = page,
                      .facts = facts,
                      .is_recovering = monitor_is_recovering(facts->monitor)};
@@ -321,6 +340,7 @@ static void metrics_page(Page *page, void *cookie) {
         return;
     }
     page->is_metrics = true;
+    verdict_begin(&all->verdict);
     if (facts->part.begin)
         all->part = facts->part.begin(facts->part.cookie);
     if (all->is_recovering) { /* the workers are the recovery's */

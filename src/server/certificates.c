@@ -65,6 +65,25 @@ void certificates_write_warning(const Options *options, Buf *out) {
     certificates_each(options, warn, &warning);
 }
 
+static void add_finding(void *cookie, const TlsTerm *term) {
+    const int64_t now_ns = clock_wall_ns();
+    const int passed = steps_passed(term, now_ns);
+    Buf text = {0};
+    if (passed == 0)
+        return;
+    write_term(&text, term, now_ns);
+    own_check_add(cookie,
+                  passed == STEPS ? FINDING_CERTIFICATE_EXPIRED : FINDING_CERTIFICATE_EXPIRING,
+                  buf_slice(&text),
+                  LIT("Replace the file and reload the server. `holdwater init --renew --out DIR` "
+                      "renews the certificates that `init` wrote."));
+    buf_done(&text);
+}
+
+void certificates_add_findings(const Options *options, OwnCheck *check) {
+    certificates_each(options, add_finding, check);
+}
+
 static void log_step(void *cookie, const TlsTerm *term) {
     const Certificates *certificates = cookie;
     int64_t now_ns = clock_wall_ns();

@@ -5,6 +5,7 @@
 #include "base/buf.h"
 #include "io/timer.h"
 #include "io/worker.h"
+#include "jetstream/catalog/health/own_check.h"
 #include "server/config/options.h"
 #include "tls/tls_context.h"
 
@@ -24,3 +25,5 @@ void certificates_each(const Options *options, void (*each)(void *cookie, const 
 /* "certificate server.pem ends in 6 days", of those that have 30 days at most; empty: there is
  * none. */
 void certificates_write_warning(const Options *options, Buf *out);
+/* The same as findings. */
+void certificates_add_findings(const Options *options, OwnCheck *check);

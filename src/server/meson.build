@@ -67,6 +67,7 @@ server_sources = files(
   'server_console.c',
   'server_duplicate.c',
   'server_files.c',
+  'server_findings.c',
   'server_leafnodes.c',
   'server_log.c',
   'server_memory.c',

@@ -92,6 +92,7 @@ Status server_open_monitoring(Server *server) {
         .lacks_accounts = lacks_accounts,
         .name_tag = name_tag,
         .cookie = server};
+    own_check_set_source(server_check_self, server);
     server->pages = pages_new();
     server->varz = (VarzFacts){.monitor = &server->monitor,
                                .options = options,

@@ -174,6 +174,9 @@ void server_rejoin(Server *server, StoreFate why);
 /* Its last step, when the store is closed. Sets the exit code. */
 void server_set_store_aside(Server *server);
 
+/* server_findings.c: an OwnCheckSource; cookie is the server. */
+void server_check_self(void *cookie, OwnCheck *check);
+
 /* server_monitoring.c; has logged why it fails. */
 MUST_CHECK Status server_open_monitoring(Server *server);
 /* server_reload, asked for by the system account; cookie: the server. The page fails if anything is

@@ -1,6 +1,5 @@
 """What someone on call is told by the log, /healthz, /clusterz and the metrics."""
 
-import json
 import re
 import shlex
 import shutil
@@ -12,7 +11,7 @@ from pathlib import Path
 from certs import Certs
 from monitor_tests import gauges, make_stream
 from regions import SuperCluster
-from replicas import lead_catalog_from, lead_from
+from replicas import as_operator, lead_catalog_from, lead_from
 from rig import ACCOUNTS, SYSTEM, ask, healthy_cluster, store
 from run import test
 from server import until
@@ -76,7 +75,7 @@ def each_server_tells_who_is_offline_and_which_streams_suffer(context):
         for member in (n1, n2):
             until_streams(member, [("Z", "offline", gone), *((name, "under_replicated", gone) for name in "ST")])
             counts = "Servers: 2 of 3 online. Streams: 1 offline, 0 without quorum, 2 under-replicated"
-            until_warned(member, 200, counts, f"'A > Z' is offline: {gone}", "`nats server cluster evacuate n3`")
+            until_warned(member, 200, counts, f"'A > Z' is offline: {gone}", "`holdwater evacuate n3`")
             assert gauges(member)["streams_offline"] == gauges(member)["servers_offline"] == 1
         assert 'account="A",stream_name="Z",state="offline"} 1' in metrics(n1)
         assert [each["name"] for each in view(n1, "?limit=1")["streams"]] == ["Z"]
@@ -110,8 +109,8 @@ def a_stream_that_waits_for_its_store_is_named_with_a_command_that_works(context
             assert gauges(member)["streams_offline"] == 1
         times = cluster["n3"].log_text().count(line)
         until(lambda: cluster["n3"].log_text().count(line) > times, "the line again")
-        _, _, subject, body = shlex.split(re.search("`(nats req .*?)`", cluster["n1"].log_text())[1])
-        ask(wire, subject.removeprefix("$JS.API."), json.loads(body))
+        _, *words = shlex.split(re.search("`(holdwater give-up .*?)`", cluster["n1"].log_text())[1])
+        as_operator(cluster["n1"], *words, "--force", user="a")
         store(wire, "one", "1")
         until_ok(cluster)
 
@@ -124,7 +123,7 @@ def the_last_server_with_a_store_names_the_rescue(context):
         lose_store(n2), lose_store(n3)
         n2.start(), n3.start()
         cause = "no majority: n2 and n3 came back with empty or different stores"
-        until_warned(n1, 503, cause, "`nats server cluster rescue`", query="")
+        until_warned(n1, 503, cause, "`holdwater rescue`", query="")
         assert view(n2)["status"] == "outage"
 
 

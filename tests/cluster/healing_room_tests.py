@@ -164,7 +164,7 @@ def a_server_whose_disk_has_failed_is_healed(context):
         set_failing(cluster["n3"], True)
         store(wire, "S", "beside the failed disk")
         messages.append("beside the failed disk")
-        until_shown(context, cluster["n1"].url, "degraded", "`nats server cluster evacuate n3`", "its disk has written nothing for 1h")
+        until_shown(context, cluster["n1"].url, "degraded", "`holdwater evacuate n3`", "its disk has written nothing for 1h")
         cluster.room = 'heal_after: "1s"'
         for member in cluster:
             member.reload()

@@ -8,7 +8,7 @@ import subprocess
 
 from diagnosis_tests import metrics, view
 from monitor_tests import gauges
-from replicas import configure, lead_catalog_from, lead_from, wipe
+from replicas import as_operator, configure, lead_catalog_from, lead_from, wipe
 from rig import ask, healthy_cluster, store
 from run import test
 from server import until
@@ -62,8 +62,8 @@ def shows_the_hold_and_its_end(context, replicas, **options):
         until(has_command, lambda: pages[-1])
         [shown] = pages[-1]["streams"]
         assert (pages[-1]["status"], shown["state"], shown["awaited_stream"]) == ("outage", "held", "SECOND"), shown
-        _, _, subject, body = shlex.split(re.search("`(nats req .*?)`", shown["remedy"])[1])
-        ask(wire, subject.removeprefix("$JS.API."), json.loads(body))
+        _, *words = shlex.split(re.search("`(holdwater give-up .*?)`", shown["remedy"])[1])
+        as_operator(n1, *words, "--force", user="a")
         assert doubt()["streams"] == ["FIRST", "SECOND"]
         store(wire, "FIRST", "later")
         assert "hw_held" not in ask(wire, "STREAM.INFO.FIRST")

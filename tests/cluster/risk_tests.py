@@ -14,7 +14,7 @@ from gateway_tunnel_tests import pin_of
 from read_replica_tests import KEY, until_current
 from region_stream_tests import metric
 from regions import SuperCluster
-from replicas import administer, configure
+from replicas import administer, as_operator, configure
 from rig import ask, healthy_cluster, store
 from run import test
 from server import HANG_S, until
@@ -78,8 +78,7 @@ def status_follows_an_evacuation_and_the_replacement_of_a_dead_server(context):
         configure(wire, "CREATE", "S", 3)
         administer(cluster["n1"], "SERVER.EVACUATE", {"peer": "n3"})
         screen = until_shown(context, url, "degraded", "online, evacuated", "still has 1 replica", "on n3 that no other server can take")
-        subject, body = re.search(r"nats req '\$JS.API.(\S+)' '(\S+)'", screen).groups()
-        administer(cluster["n1"], subject, json.loads(body))
+        as_operator(cluster["n1"], *re.search("`holdwater (evacuate n3 --undo)`", screen)[1].split())
         assert "evacuated" not in until_shown(context, url, "ok")
 
         cluster["n3"].kill()

@@ -1,10 +1,13 @@
 """holdwater status, and how the commands of an administrator connect."""
 
+import collections
 import json
 import os
+import re
 import signal
 import subprocess
 import tempfile
+import urllib.request
 from pathlib import Path
 
 from certs import Certs
@@ -14,7 +17,7 @@ from run import test
 from server import HANG_S, Server, until
 
 LOGIN = {"NATS_USER": "sys", "NATS_PASSWORD": "sys"}
-CODES = {"ok": 0, "warning": 1, "degraded": 1, "unknown": 2, "outage": 3}
+CODES = {"ok": 0, "warning": 1, "degraded": 1, "unknown": 2, "outage": 3, "restoring": 3}
 
 
 def status(context, *words, **variables):
@@ -43,6 +46,40 @@ def until_reported(context, url, state):
         return found["status"] == state and found
 
     return until(report, state)
+
+
+def listed(server):
+    """How many findings of each kind its /clusterz has."""
+    return collections.Counter(each["kind"] for each in server.get("/clusterz")["findings"])
+
+
+def counted(server):
+    """The same by its metric."""
+    with urllib.request.urlopen(server.monitor + "/metrics?streams=0&consumers=0") as page:
+        series = re.findall(r'(?m)^holdwater_findings{.*kind="(\w+)",severity="\w+"} (\d+)$', page.read().decode())
+    assert series
+    return {kind: int(count) for kind, count in series if count != "0"}
+
+
+def until_found(context, server, kind, text):
+    """Returns that finding, once /clusterz, /metrics and both forms of status have it."""
+    seen = []
+
+    def find(findings):
+        seen.append(findings)
+        return next((each for each in findings if each["kind"] == kind and text in each["text"]), None)
+
+    def is_everywhere():
+        if not find(server.get("/clusterz")["findings"]) or counted(server).get(kind) != listed(server)[kind]:
+            return None
+        code, said = status(context, "--json", NATS_URL=server.url, **LOGIN)
+        report = json.loads(said)
+        if finding := find(report.get("findings", [])):
+            assert finding["next"] and code == CODES[report["status"]] and (code or finding["severity"] == "info"), report
+            assert not (finding["blocks_restart"] and report["may_take_server_away"]), report
+        return text in status(context, NATS_URL=server.url, **LOGIN)[1] and finding
+
+    return until(is_everywhere, lambda: f"{kind}, {text!r}: {seen[-1]}")
 
 
 @test(only_ours=True)

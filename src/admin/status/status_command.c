@@ -26,7 +26,8 @@ static int exit_code_of(const char *status) {
         return EXIT_OK;
     if (strcmp(status, "warning") == 0 || strcmp(status, "degraded") == 0)
         return EXIT_DEGRADED;
-    return strcmp(status, "outage") == 0 ? EXIT_OUTAGE : EXIT_UNKNOWN;
+    return strcmp(status, "outage") == 0 || strcmp(status, "restoring") == 0 ? EXIT_OUTAGE
+                                                                             : EXIT_UNKNOWN;
 }
 
 static json_t *take_report(Admin *admin) {

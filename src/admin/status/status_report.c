@@ -1,5 +1,5 @@
 #include "admin/status/status_report.h"
-#include "admin/status/status_logins.h"
+#include "admin/status/status_earlier.h"
 #include "base/buf.h"
 
 #include <stdlib.h>
@@ -177,6 +177,7 @@ static void collect(Request *request, const json_t *viewer, json_t *servers, con
     request_close(request);
 }
 
+/* For their members in the report. */
 static void ask_servers(Side *side, const json_t *view, json_t *servers) {
     const json_t *viewer = json_object_get(view, "server");
     const char *to = cluster_of(view) ? "PING" : text_of(viewer, "id");
@@ -194,106 +195,103 @@ static void ask_servers(Side *side, const json_t *view, json_t *servers) {
     collect(&logins, viewer, servers, "logins");
 }
 
-/* Servers with the same text share a warning. An empty text is none. */
-static void warn(json_t *warnings, const json_t *server, const char *lead, const char *text) {
-    json_auto_t *whole = json_sprintf("%s%s", lead, text);
-    size_t at = 0;
+/* What the view cannot have: the silence of a server, and all about one without findings. */
+static void add_unreported(json_t *findings, json_t *servers) {
+    bool do_all_report = true;
 
-    if (!text[0])
-        return;
-    while (at < json_array_size(warnings) &&
-           !json_equal(json_object_get(json_array_get(warnings, at), "text"), whole))
-        at++;
-    if (at == json_array_size(warnings))
-        json_array_append_new(warnings, json_pack("{s[]sO}", "servers", "text", whole));
-    json_array_append(json_object_get(json_array_get(warnings, at), "servers"),
-                      json_object_get(server, "name"));
-}
-
-/* /healthz hints at what BACKUPZ tells in full. */
-static void warn_of_health(json_t *warnings, const json_t *server, const char *text) {
-    const bool knows_backup = json_object_get(server, "backup") != NULL;
-    Buf kept = {0};
-
-    for (Slice rest = slice_of_text(text), part; slice_cut(&rest, ';', &part);) {
-        const Slice bare = slice_trim(part);
-        if (!knows_backup || !(slice_starts_with(bare, LIT("the last backup ")) ||
-                               slice_starts_with(bare, LIT("backup is overdue"))))
-            buf_printf(&kept, "%s%.*s", kept.len ? ";" : "", SLICE_ARG(kept.len ? part : bare));
+    for (size_t i = 0; i < json_array_size(servers); i++) {
+        const json_t *server = json_array_get(servers, i);
+        if (is_offline(server))
+            continue;
+        if (!json_object_get(server, "health") || !json_object_get(server, "backup"))
+            status_add_finding(findings,
+                               json_pack("{sssssssssb}", "kind", "no_answer", "severity", "warning",
+                                         "text", "no answer, so health and backups are unknown",
+                                         "next", "Check that server, and its system account.",
+                                         "blocks_restart", true),
+                               server);
+        if (!json_object_get(server, "use")) {
+            status_add_earlier_server(findings, server);
+            do_all_report = false;
+        }
     }
-    warn(warnings, server, "", buf_text(&kept));
-    buf_done(&kept);
-}
-
-static void add_warnings(json_t *warnings, const json_t *server) {
-    const json_t *health = json_object_get(server, "health");
-    const json_t *backup = json_object_get(server, "backup");
-    const char *failure = json_object_get(backup, "scheduled")
-                              ? text_of(backup, "last_error")
-                              : text_of(json_object_get(backup, "report"), "error"); /* 0.2 */
-
-    if (!is_offline(server) && !(health && backup))
-        warn(warnings, server, "", "no answer, so health and backups are unknown");
-    warn(warnings, server, "",
-         text_of(json_array_get(json_object_get(health, "errors"), 0), "error"));
-    warn_of_health(warnings, server, text_of(health, "warning"));
-    if (failure[0])
-        warn(warnings, server,
-             number_of(backup, "exit_code") == 1 ? "" : "the last backup failed: ", failure);
-    else if (json_is_true(json_object_get(backup, "overdue")))
-        warn(warnings, server, "", "the backup is overdue; see the server's log");
-    else if (number_of(backup, "exit_code"))
-        warn(warnings, server, "", "the last backup found corrupt data; run holdwater check-store");
+    if (!do_all_report)
+        status_compare_logins(findings, servers);
+    for (size_t i = 0; i < json_array_size(servers); i++)
+        json_object_del(json_array_get(servers, i), "logins");
 }
 
 /* ---- the report ---- */
 
-static json_t *begin_alone(const json_t *viewer) {
-    return json_pack("{sss[{ssss}]}", "status", "ok", "servers", "name", text_of(viewer, "name"),
-                     "state", "online");
+static json_t *begin_alone(const json_t *view) {
+    return json_pack("{sss[{sssssO*}]}", "status", "ok", "servers", "name",
+                     text_of(json_object_get(view, "server"), "name"), "state", "online", "use",
+                     json_object_get(json_object_get(view, "data"), "use"));
 }
 
-static bool has_risk_to_warn_of(const json_t *report) {
-    const json_t *risks = json_object_get(report, "risks");
+/* The findings about servers, in the form of release 0.4. */
+static json_t *list_warnings(const json_t *findings) {
+    json_t *warnings = json_array();
 
-    for (size_t i = 0; i < json_array_size(risks); i++)
-        if (json_is_true(json_object_get(json_array_get(risks, i), "warning")))
+    for (size_t i = 0; i < json_array_size(findings); i++) {
+        const json_t *finding = json_array_get(findings, i);
+        json_t *servers = json_object_get(finding, "servers");
+        if (has_text(finding, "severity", "info") || json_array_size(servers) == 0)
+            continue;
+        json_array_append_new(warnings, json_pack("{sOsoss}", "servers", servers, "text",
+                                                  json_sprintf("%s. %s", text_of(finding, "text"),
+                                                               text_of(finding, "next")),
+                                                  "kind", text_of(finding, "kind")));
+    }
+    return warnings;
+}
+
+static bool is_any_blocking(const json_t *findings) {
+    for (size_t i = 0; i < json_array_size(findings); i++)
+        if (json_is_true(json_object_get(json_array_get(findings, i), "blocks_restart")))
             return true;
     return false;
 }
 
-static bool serves_all(const json_t *health) {
-    return has_text(health, "status", "ok") &&
-           !json_is_true(json_object_get(health, "hw_streams_offline"));
+/* data: of the view. Unless it is of an earlier release it has the server's verdict, and the
+ * findings that were added here can only make that worse. */
+static void add_verdict(json_t *report, const json_t *data, const json_t *findings) {
+    const json_t *worst = json_array_get(findings, 0);
+    json_t *status = json_object_get(data, "status");
+    const bool is_blocked = is_any_blocking(findings);
+    const bool may_take_away =
+        status ? json_is_true(json_object_get(data, "may_take_server_away"))
+               : json_array_size(json_object_get(report, "servers")) >= TOLERANT_SERVERS_MIN;
+
+    if (status)
+        json_object_set(report, "status", status);
+    if (is_blocked && !json_object_get(data, "cluster") &&
+        (!status || has_text(data, "status", "ok")))
+        json_object_set_new(report, "status", json_string("outage"));
+    else if (has_text(report, "status", "ok") && worst && !has_text(worst, "severity", "info"))
+        json_object_set_new(report, "status", json_string("warning"));
+    json_object_set_new(report, "may_take_server_away", json_boolean(may_take_away && !is_blocked));
 }
 
 json_t *status_report_take(Side *side) {
     json_auto_t *view = status_ask_for_view(side);
     if (!view)
         return NULL;
-    const json_t *viewer = json_object_get(view, "server");
-    const bool is_clustered = cluster_of(view) != NULL;
-    json_t *report = is_clustered ? json_incref(cluster_of(view)) : begin_alone(viewer);
-    json_t *servers = json_object_get(report, "servers"), *warnings = json_array();
-    bool are_all_ready = true;
+    const json_t *viewer = json_object_get(view, "server"), *data = json_object_get(view, "data");
+    json_t *report = cluster_of(view) ? json_incref(cluster_of(view)) : begin_alone(view);
+    json_t *servers = json_object_get(report, "servers");
+    json_t *findings = json_incref(json_object_get(data, "findings"));
 
-    ask_servers(side, view, servers);
-    for (size_t i = 0; i < json_array_size(servers); i++) {
-        const json_t *server = json_array_get(servers, i);
-        add_warnings(warnings, server);
-        are_all_ready &= serves_all(json_object_get(server, "health"));
+    if (!findings) {
+        findings = json_array();
+        status_add_earlier_view(findings, report);
     }
-    status_warn_of_logins(warnings, servers);
-    const bool is_settled = has_text(report, "status", "ok");
-    if (!is_clustered && !are_all_ready)
-        json_object_set_new(report, "status", json_string("outage"));
-    else if (is_settled && (json_array_size(warnings) || has_risk_to_warn_of(report)))
-        json_object_set_new(report, "status", json_string("warning"));
-    json_object_update_new(
-        report,
-        json_pack("{sssssbsbso}", "asked", text_of(viewer, "name"), "now", text_of(viewer, "time"),
-                  "clustered", is_clustered, "may_take_server_away",
-                  is_settled && are_all_ready && json_array_size(servers) >= TOLERANT_SERVERS_MIN,
-                  "warnings", warnings));
+    ask_servers(side, view, servers);
+    add_unreported(findings, servers);
+    add_verdict(report, data, findings);
+    json_object_update_new(report,
+                           json_pack("{sssssbsoso}", "asked", text_of(viewer, "name"), "now",
+                                     text_of(viewer, "time"), "clustered", cluster_of(view) != NULL,
+                                     "warnings", list_warnings(findings), "findings", findings));
     return report;
 }

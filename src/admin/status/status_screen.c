@@ -8,14 +8,7 @@
 #include "proto/timefmt.h"
 
 /* What exceeds these is only counted. */
-enum {
-    SERVERS_MAX = 12,
-    CAUSES_MAX = 4,
-    WARNINGS_MAX = 4,
-    NAMES_MAX = 3,
-    MOVES_MAX = 4,
-    LOSSES_MAX = 4
-};
+enum { SERVERS_MAX = 12, FINDINGS_MAX = 12, NAMES_MAX = 3, MOVES_MAX = 4, LOSSES_MAX = 4 };
 
 /* All output goes through here. Long lines are not wrapped: they hold commands to copy. */
 __attribute__((format(printf, 2, 3))) static void line(Buf *out, const char *format, ...) {
@@ -54,7 +47,18 @@ static const char *names_of(Buf *scratch, const json_t *list, size_t total) {
 
 /* ---- servers ---- */
 
-typedef enum Column { NAME, CLUSTER, STATE, RELEASE, REPLICAS, STORED, BACKUP, COLUMNS } Column;
+typedef enum Column {
+    NAME,
+    CLUSTER,
+    STATE,
+    RELEASE,
+    REPLICAS,
+    STORED,
+    DISK,
+    MEMORY,
+    BACKUP,
+    COLUMNS
+} Column;
 
 /* False: either is no time. */
 static bool write_age(Buf *out, const char *then, const char *now) {
@@ -84,9 +88,18 @@ static void write_backup(Buf *out, const json_t *backup, const char *now) {
         buf_append_lit(out, ", not scheduled");
 }
 
+/* "42% of 1.5 GiB" */
+static void write_share(Buf *out, json_int_t used, json_int_t size) {
+    if (size <= 0)
+        return;
+    buf_printf(out, "%d%% of ", used < size ? (int)(100 * (double)used / (double)size) : 100);
+    terminal_write_bytes(out, size);
+}
+
 static void fill_row(Buf row[COLUMNS], const json_t *report, const json_t *server) {
     const bool leads = strcmp(text_of(report, "meta_leader"), text_of(server, "name")) == 0;
     const char *state = text_of(server, "state");
+    const json_t *use = json_object_get(server, "use");
 
     if (strcmp(state, "online") == 0 && !json_object_get(server, "health"))
         state = "no answer";
@@ -105,6 +118,9 @@ static void fill_row(Buf row[COLUMNS], const json_t *report, const json_t *serve
         buf_append_i64(&row[REPLICAS], number_of(server, "replicas"));
     if (json_object_get(server, "storage"))
         terminal_write_bytes(&row[STORED], number_of(server, "storage"));
+    write_share(&row[DISK], number_of(use, "disk_used_bytes"), number_of(use, "disk_size_bytes"));
+    write_share(&row[MEMORY], number_of(use, "memory_used_bytes"),
+                number_of(use, "memory_limit_bytes"));
     write_backup(&row[BACKUP], json_object_get(server, "backup"), text_of(report, "now"));
 }
 
@@ -129,8 +145,9 @@ static void write_table(Buf *out, Buf rows[][COLUMNS], size_t count) {
 }
 
 static void write_servers(Buf *out, const json_t *report) {
-    static const char *const headings[COLUMNS] = {"SERVER",   "CLUSTER", "STATE",      "RELEASE",
-                                                  "REPLICAS", "STORED",  "LAST BACKUP"};
+    static const char *const headings[COLUMNS] = {"SERVER",  "CLUSTER",  "STATE",
+                                                  "RELEASE", "REPLICAS", "STORED",
+                                                  "DISK",    "MEMORY",   "LAST BACKUP"};
     const json_t *servers = json_object_get(report, "servers");
     Buf rows[1 + SERVERS_MAX][COLUMNS] = {0};
     size_t shown = 0;
@@ -150,87 +167,63 @@ static void write_servers(Buf *out, const json_t *report) {
         line(out, "and %zu more; see --json", json_array_size(servers) - shown);
 }
 
-/* ---- trouble ---- */
+/* ---- findings ---- */
 
-/* Lists of streams by "state: cause", the worst first. */
-static json_t *group_by_cause(const json_t *streams) {
-    json_t *groups = json_object();
-    Buf key = {0};
+static bool has_word(const char *text, const char *word) {
+    for (Slice rest = slice_of_text(text), each; slice_cut(&rest, ' ', &each);)
+        if (slice_equal(each, slice_of_text(word)))
+            return true;
+    return false;
+}
 
-    for (size_t i = 0; i < json_array_size(streams); i++) {
-        json_t *stream = json_array_get(streams, i);
-        buf_clear(&key);
-        buf_printf(&key, "%s: %s", text_of(stream, "state"), text_of(stream, "cause"));
-        if (!json_object_get(groups, buf_text(&key)))
-            json_object_set_new(groups, buf_text(&key), json_array());
-        json_array_append(json_object_get(groups, buf_text(&key)), stream);
+/* The servers are left out if the text names them. */
+static void write_label(Buf *out, const json_t *finding, Buf *scratch) {
+    const json_t *servers = json_object_get(finding, "servers");
+    const char *severity = text_of(finding, "severity");
+    bool are_named = true;
+
+    buf_printf(out, "%s",
+               strcmp(severity, "critical") == 0 ? "Critical"
+               : strcmp(severity, "info") == 0   ? "Note"
+                                                 : "Warning");
+    for (size_t i = 0; i < json_array_size(servers); i++) {
+        const char *name = json_string_value(json_array_get(servers, i));
+        are_named &= name && has_word(text_of(finding, "text"), name);
     }
-    buf_done(&key);
-    return groups;
+    if (!are_named)
+        buf_printf(out, " for %s", names_of(scratch, servers, json_array_size(servers)));
 }
 
-static void write_remedy(Buf *out, const json_t *streams, const char *summary) {
-    const char *remedy = text_of(json_array_get(streams, 0), "remedy");
-    bool is_shared = true;
-
-    for (size_t i = 1; i < json_array_size(streams); i++)
-        is_shared &= strcmp(text_of(json_array_get(streams, i), "remedy"), remedy) == 0;
-    if (!is_shared)
-        line(out, "  For the first (--json has the others): %s", remedy);
-    else if (!strstr(summary, remedy))
-        line(out, "  %s", remedy);
-}
-
-static void write_streams(Buf *out, const json_t *report, Buf *scratch) {
-    json_auto_t *groups = group_by_cause(json_object_get(report, "streams"));
-    json_int_t left = number_of(report, "offline") + number_of(report, "no_quorum") +
-                      number_of(report, "held") + number_of(report, "under_replicated");
-    void *at = json_object_iter(groups);
-
-    for (int i = 0; at && i < CAUSES_MAX; i++, at = json_object_iter_next(groups, at)) {
-        const json_t *streams = json_object_iter_value(at);
-        const size_t count = json_array_size(streams);
-        line(out, "%zu stream%s %s", count, plural(count), json_object_iter_key(at));
-        line(out, "  %s", names_of(scratch, streams, count));
-        write_remedy(out, streams, text_of(report, "summary"));
-        left -= (json_int_t)count;
-    }
-    if (left > 0)
-        line(out, "%lld more in trouble; see --json or /clusterz", (long long)left);
-}
-
-static void write_single_copies(Buf *out, const json_t *report, Buf *scratch) {
-    const size_t count = (size_t)number_of(report, "single_copy_count");
-
-    if (count == 0)
-        return;
-    line(out, "%zu stream%s with one copy: %s", count, plural(count),
-         names_of(scratch, json_object_get(report, "single_copy_streams"), count));
-    line(out, "  %s", text_of(report, "single_copy_remedy"));
-}
-
-static void write_risks(Buf *out, const json_t *risks, Buf *scratch) {
+/* A step is shown once, and a note takes one line. */
+static void write_findings(Buf *out, const json_t *findings, Buf *scratch) {
+    Buf label = {0}, steps = {0};
     size_t i = 0;
 
-    for (const json_t *risk; i < CAUSES_MAX && (risk = json_array_get(risks, i)); i++) {
-        const size_t count = (size_t)number_of(risk, "count");
-        line(out, "%s%zu stream%s %s: %s",
-             json_is_true(json_object_get(risk, "warning")) ? "Warning: " : "", count,
-             plural(count), text_of(risk, "cause"),
-             names_of(scratch, json_object_get(risk, "streams"), count));
-        line(out, "  %s", text_of(risk, "remedy"));
+    for (const json_t *each; i < FINDINGS_MAX && (each = json_array_get(findings, i)); i++) {
+        const char *next = text_of(each, "next");
+        buf_clear(&label);
+        write_label(&label, each, scratch);
+        if (strcmp(text_of(each, "severity"), "info") == 0) {
+            line(out, "%s: %s. %s", buf_text(&label), text_of(each, "text"), next);
+            continue;
+        }
+        line(out, "%s: %s", buf_text(&label), text_of(each, "text"));
+        if (!strstr(buf_text(&steps), next))
+            line(out, "  %s", next);
+        buf_printf(&steps, "%s\n", next);
     }
-    if (i < json_array_size(risks))
-        line(out, "and %zu more; see --json", json_array_size(risks) - i);
+    if (i < json_array_size(findings))
+        line(out, "and %zu more; see --json", json_array_size(findings) - i);
+    buf_done(&label);
+    buf_done(&steps);
 }
 
+/* ---- moves and losses ---- */
+
 static void write_moves(Buf *out, const json_t *report, Buf *scratch) {
-    const json_t *servers = json_object_get(report, "servers"), *move;
+    const json_t *move;
     const size_t count = (size_t)number_of(report, "move_count");
 
-    for (size_t i = 0; i < json_array_size(servers); i++)
-        if (json_object_get(json_array_get(servers, i), "evacuated"))
-            line(out, "%s", text_of(json_array_get(servers, i), "remedy"));
     if (count)
         line(out, "%zu stream%s being moved%s:", count, plural(count),
              count > MOVES_MAX ? ", among them" : "");
@@ -300,18 +293,6 @@ static void write_losses(Buf *out, const json_t *losses, Buf *scratch) {
     write_losses_of(out, losses, "region", scratch);
 }
 
-static void write_warnings(Buf *out, const json_t *warnings, Buf *scratch) {
-    size_t i = 0;
-
-    for (const json_t *each; i < WARNINGS_MAX && (each = json_array_get(warnings, i)); i++) {
-        const json_t *servers = json_object_get(each, "servers");
-        line(out, "Warning for %s: %s", names_of(scratch, servers, json_array_size(servers)),
-             text_of(each, "text"));
-    }
-    if (i < json_array_size(warnings))
-        line(out, "and %zu more; see --json", json_array_size(warnings) - i);
-}
-
 static const char *answer_on_taking_away(const json_t *report) {
     const size_t servers = json_array_size(json_object_get(report, "servers"));
 
@@ -327,36 +308,33 @@ static const char *answer_on_taking_away(const json_t *report) {
 /* out holds the servers' advice. They do not know that env.sh selects the application's user. */
 static void write_help(Buf *out, const json_t *report, const char *operator_dir) {
     const char *status = text_of(report, "status");
+    const bool needs_recovery = strcmp(status, "degraded") == 0 || strcmp(status, "outage") == 0;
 
-    if (operator_dir &&
-        (strstr(buf_text(out), "`nats server ") || strstr(buf_text(out), "$JS.API.META.") ||
-         strstr(buf_text(out), "$JS.API.SERVER.")))
+    if (operator_dir && (needs_recovery || strstr(buf_text(out), "`nats server ")))
         line(out,
              "`nats server` and requests in the system account need --context "
              "\"%s/nats-system.json\"",
              operator_dir);
-    if (strcmp(status, "degraded") == 0 || strcmp(status, "outage") == 0)
+    if (needs_recovery)
         line(out, "How to recover: docs/operations/recovery.md (in /usr/share/doc/holdwater)");
 }
 
 void status_screen_write(Buf *out, const json_t *report, const char *operator_dir) {
+    const bool is_restoring = strcmp(text_of(report, "status"), "restoring") == 0;
     Buf scratch = {0};
 
     line(out, "Status: %s, as %s sees it", text_of(report, "status"), text_of(report, "asked"));
-    if (text_of(report, "summary")[0])
-        line(out, "%s", text_of(report, "summary"));
-    if (text_of(report, "summary")[0] && !text_of(report, "meta_leader")[0])
+    if (json_is_true(json_object_get(report, "clustered")) && !text_of(report, "meta_leader")[0] &&
+        !is_restoring)
         line(out, "%s may only be cut off: ask another server with --server before you act.",
              text_of(report, "asked"));
     buf_append_char(out, '\n');
     write_servers(out, report);
     buf_append_char(out, '\n');
-    write_streams(out, report, &scratch);
+    write_findings(out, json_object_get(report, "findings"), &scratch);
     write_moves(out, report, &scratch);
-    write_risks(out, json_object_get(report, "risks"), &scratch);
-    write_single_copies(out, report, &scratch);
-    write_warnings(out, json_object_get(report, "warnings"), &scratch);
-    write_losses(out, json_object_get(report, "losses"), &scratch);
+    if (!is_restoring)
+        write_losses(out, json_object_get(report, "losses"), &scratch);
     write_help(out, report, operator_dir);
     line(out, "May a server be taken away? %s", answer_on_taking_away(report));
     buf_done(&scratch);

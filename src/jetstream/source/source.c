@@ -178,6 +178,10 @@ static void write_coming(Sources *sources, const SourceConfig *config, Buf *out)
     write_state(former ? former : &fresh, config, position ? position->seq : 0, out);
 }
 
+bool sources_has_stopped_mirror(const Stream *stream) {
+    return stream->sources && stream->sources->len && source_has_diverged(stream->sources->at[0]);
+}
+
 void sources_info_write(Buf *out, Stream *stream) {
     Sources *sources = stream->sources;
     if (!sources || !sources->len)

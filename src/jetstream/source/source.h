@@ -36,6 +36,8 @@ void sources_free(Sources *sources);
 
 /* ,"mirror":{...} or ,"sources":[...] of stream info; nothing for other streams. */
 void sources_info_write(Buf *out, Stream *stream);
+/* The stream is a mirror whose origin no longer has the history that it copied. */
+bool sources_has_stopped_mirror(const Stream *stream);
 
 /* An entry of a mirror or source is applied, or was refused. */
 void source_apply(Stream *stream, const Entry *applied);

@@ -174,7 +174,15 @@ void usage_set_elsewhere(JetStream *js, size_t account, unsigned tier, Storage s
     }
 }
 
-/* The limit of a tier is for one replica. */
+/* The limit of a tier is for one replica. Until the other servers have told of their replicas,
+ * those here are the better measure. */
+uint64_t usage_of_account_in_cluster(const JetStream *js, size_t account, unsigned tier,
+                                     Storage storage) {
+    const uint64_t here = held(js, row_at(account, tier), storage);
+    const uint64_t mean = held_in_cluster(js, row_at(account, tier), storage) / (tier ? tier : 1);
+    return here > mean ? here : mean;
+}
+
 static ApiError check_tier(const JetStream *js, size_t account, unsigned tier, unsigned kind,
                            uint64_t bytes) {
     const JetStreamAccountLimits *limits =
@@ -184,10 +192,7 @@ static ApiError check_tier(const JetStream *js, size_t account, unsigned tier, u
         return api_error(JSNoLimitsErr);
     if (max < 0)
         return API_OK;
-    /* Until the other servers have told of their replicas, those here are the better measure. */
-    uint64_t here = held(js, row_at(account, tier), kind);
-    uint64_t mean = held_in_cluster(js, row_at(account, tier), kind) / tier;
-    return (here > mean ? here : mean) + bytes > (uint64_t)max
+    return usage_of_account_in_cluster(js, account, tier, kind) + bytes > (uint64_t)max
                ? api_error(JSAccountResourcesExceededErr)
                : API_OK;
 }

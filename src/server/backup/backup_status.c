@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "io/disk.h"
+#include "jetstream/catalog/health/own_check.h"
 #include "monitor/metrics_text.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
@@ -14,6 +15,7 @@
 enum {
     FILE_BYTES_MAX = 64 * 1024,
     SHORTENED_S = 24 * 3600, /* a removal for lack of room is shown so long after an interval */
+    RECENT_S = 48 * 3600,    /* without a schedule, an older backup counts as none */
 };
 
 void backup_status_copy(BackupStatus *to, const BackupStatus *from) {
@@ -162,4 +164,33 @@ void backup_status_write_warning(Buf *out, const BackupStatus *status) {
         buf_printf(out, "%sthe last backup %s: the log and /jsz say why", out->len ? "; " : "",
                    status->last_success_ns >= status->last_attempt_ns ? "needs attention"
                                                                       : "failed");
+}
+
+void backup_status_add_findings(const BackupStatus *status, OwnCheck *check) {
+    Buf text = {0};
+
+    if (status->last_error.len)
+        own_check_add(check, FINDING_BACKUP_FAILED,
+                      OWN_TEXT(check, "%s%.*s",
+                               status->last_success_ns < status->last_attempt_ns
+                                   ? "the last backup failed: "
+                                   : "",
+                               SLICE_ARG(buf_slice(&status->last_error))),
+                      LIT("Remove the cause, then run `holdwater backup --cluster`."));
+    if (is_overdue(status))
+        own_check_add(check, FINDING_BACKUP_OVERDUE,
+                      LIT("the backup is overdue, as none was completed within two intervals"),
+                      LIT("Check that the target is reachable, has room and is fast enough. Then "
+                          "run `holdwater backup --cluster`."));
+    if (is_shortened(status)) {
+        backup_write_reach(&text, status->oldest_ns);
+        own_check_add(check, FINDING_BACKUPS_SHORTENED, buf_slice(&text),
+                      LIT("Enlarge the volume of the backups, or lower `keep` and reload."));
+    }
+    if (!status->every_ns &&
+        clock_wall_ns() - status->last_success_ns > (int64_t)RECENT_S * NS_PER_S)
+        own_check_add(check, FINDING_NO_BACKUPS,
+                      LIT("no backup is scheduled, and none was made in the last two days"),
+                      LIT("Add `backup { to: TARGET }` to the configuration, and reload."));
+    buf_done(&text);
 }

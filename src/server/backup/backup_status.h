@@ -5,6 +5,8 @@
 #include "base/buf.h"
 #include "server/backup/manifest.h"
 
+typedef struct OwnCheck OwnCheck;
+
 /* Times are wall times; 0: never. */
 typedef struct BackupStatus {
     Buf target;              /* "<to>/<server>"; empty: none is configured */
@@ -32,3 +34,5 @@ void backup_status_write_json(Buf *out, const BackupStatus *status);
 void backup_status_write_metrics(Buf *out, const BackupStatus *status, Slice labels);
 /* Appends to the warnings of /healthz, if backups fail, are overdue, or go for lack of room. */
 void backup_status_write_warning(Buf *out, const BackupStatus *status);
+/* The same as findings, with the cause; and one if there are no backups. */
+void backup_status_add_findings(const BackupStatus *status, OwnCheck *check);

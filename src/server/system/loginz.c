@@ -2,7 +2,6 @@
 
 #include "base/hash.h"
 #include "proto/json_members.h"
-#include "server/config/options.h"
 #include "server/system/varz.h"
 
 static uint64_t chain(uint64_t sum, Slice text) {
@@ -45,21 +44,35 @@ static uint64_t sum_users(const Options *options) {
 }
 
 /* 24 bits show a difference, and say little about a strong password. */
-static void add_sum(Buf *out, const char *name, uint64_t sum) {
-    json_add_u64(out, name, sum >> 40);
+static void set_sum(LoginSums *sums, LoginPart part, uint64_t sum) {
+    sums->of[part].value = (uint32_t)(sum >> 40);
+    sums->of[part].is_set = true;
+}
+
+LoginSums loginz_sums(const Options *options) {
+    LoginSums sums = {0};
+
+    set_sum(&sums, LOGIN_USERS, sum_users(options));
+    set_sum(&sums, LOGIN_ROUTE, chain(chain(0, options->cluster.user), options->cluster.password));
+    if (options->s3.port)
+        set_sum(&sums, LOGIN_S3, options->s3.keys_digest);
+    if (options->monitor_token.len)
+        set_sum(&sums, LOGIN_MONITOR, chain(0, options->monitor_token));
+    return sums;
 }
 
 void loginz_page(Page *page, void *cookie) {
-    const Options *options = ((const VarzFacts *)cookie)->options;
+    static const char *const names[LOGIN_PARTS] = {[LOGIN_USERS] = "users",
+                                                   [LOGIN_S3] = "s3",
+                                                   [LOGIN_MONITOR] = "monitor",
+                                                   [LOGIN_ROUTE] = "route"};
+    const LoginSums sums = loginz_sums(((const VarzFacts *)cookie)->options);
     Buf *out = &page->body;
 
     buf_append_char(out, '{');
-    add_sum(out, "users", sum_users(options));
-    add_sum(out, "route", chain(chain(0, options->cluster.user), options->cluster.password));
-    if (options->s3.port)
-        add_sum(out, "s3", options->s3.keys_digest);
-    if (options->monitor_token.len)
-        add_sum(out, "monitor", chain(0, options->monitor_token));
+    for (LoginPart part = 0; part < LOGIN_PARTS; part++)
+        if (sums.of[part].is_set)
+            json_add_u64(out, names[part], sums.of[part].value);
     buf_append_char(out, '}');
     page_finish(page);
 }

@@ -1,8 +1,12 @@
-/* LOGINZ: checksums of the configured logins, which `holdwater status` compares between servers.
+/* LOGINZ: checksums of the configured logins, which the servers compare with each other.
  * Only the system account can ask for them. */
 #pragma once
 
+#include "jetstream/catalog/health/own_check.h"
 #include "monitor/page.h"
+#include "server/config/options.h"
+
+LoginSums loginz_sums(const Options *options);
 
 /* A PageHandler. cookie: the VarzFacts. */
 void loginz_page(Page *page, void *cookie);

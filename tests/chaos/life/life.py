@@ -19,7 +19,7 @@ from server import HANG_S, until
 from workloads import Clients
 
 STEPS_A_SECOND = 4  # of each application
-EXIT_CODES = {"ok": 0, "warning": 1, "degraded": 1, "unknown": 2, "outage": 3}
+EXIT_CODES = {"ok": 0, "warning": 1, "degraded": 1, "unknown": 2, "outage": 3, "restoring": 3}
 OF_DAMAGE = re.compile("damage|corrupt")
 ALARMS = ("replicas differ", "snapshot does not fit")
 
@@ -167,10 +167,11 @@ class Life:
         self.until_status(names_them, f"{down} are down")
 
     def is_well(self, report):
-        """A server may go on warning of the bad sectors that it has had, and of its archives after a loss."""
+        """A server may go on warning of the bad sectors that it has had, of its archives after a loss, and of a limit that is near."""
         if report["status"] != "warning":
             return report["status"] == "ok"
         others = [each for each in report["warnings"] if not (self.may_have_lost and re.fullmatch(r"archived replicas [^;]*", each["text"]))]
+        others = [each for each in others if not each.get("kind", "").endswith("_filling")]
         return all(self.damaged.issuperset(each["servers"]) and OF_DAMAGE.search(each["text"]) for each in others)
 
     def until_clients(self, obstacle):

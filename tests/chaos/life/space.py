@@ -131,10 +131,11 @@ def fill_by_another_program(life, buckets):
             node.volume.occupy()
 
     def warns(report):
-        if report["status"] == "ok":  # cleaning may have made room since
+        is_only_near = report["status"] == "warning" and all(each.get("kind", "").endswith("_filling") for each in report["warnings"])
+        if report["status"] == "ok" or is_only_near:  # cleaning may have made room since
             occupy()
             write_side_by_side(life, buckets[:1], 32)
-        return report["status"] not in ("ok", "unknown")
+        return report["status"] not in ("ok", "unknown") and not is_only_near
 
     until_refused(life, buckets[:1], occupy)
     life.until_status(warns, "the disks are full")

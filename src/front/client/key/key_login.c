@@ -79,6 +79,7 @@ static KeyLoginState follow_key(const Clients *clients, KeyLogin *login) {
         return LOGIN_EXPIRED;
     if (!key_cache_keeps_connections(js->keys))
         return LOGIN_UNCONFIRMED;
+    key_cache_note_use(js->keys, key);
     if (key == login->key)
         return LOGIN_CURRENT;
     const KeyLoginState state = gains_sub(login->rights, key) ? LOGIN_GAINED_SUB : LOGIN_CHANGED;

@@ -76,14 +76,19 @@ void archive_watch_tick(ArchiveWatch *watch) {
     offload_submit(journal_offload(watch->js->journal), &watch->job);
 }
 
-void archive_watch_write_warning(const Catalog *catalog, Buf *out) {
+bool archive_watch_write_archives(const Catalog *catalog, Buf *out) {
     const ArchiveWatch *watch = catalog->cluster ? catalog->cluster->archives : NULL;
 
     if (!watch || watch->shown.count == 0)
-        return;
+        return false;
     buf_printf(out, "%sarchived replicas in %s may have writes that their streams lack: %.*s",
                out->len ? "; " : "", watch->dir.ptr, SLICE_ARG(buf_slice(&watch->shown.names)));
     if (watch->shown.count > NAMES_MAX)
         buf_printf(out, " and %zu more", watch->shown.count - NAMES_MAX);
-    buf_append_lit(out, ". Recover what you need, then move or delete them");
+    return true;
+}
+
+void archive_watch_write_warning(const Catalog *catalog, Buf *out) {
+    if (archive_watch_write_archives(catalog, out))
+        buf_append_lit(out, ". " ARCHIVES_REMEDY);
 }

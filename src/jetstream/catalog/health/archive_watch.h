@@ -12,5 +12,8 @@ ArchiveWatch *archive_watch_new(JetStream *js);
 /* After offload was stopped. */
 void archive_watch_free(ArchiveWatch *watch);
 void archive_watch_tick(ArchiveWatch *watch);
-/* Appends nothing if there are none, or outside a cluster. */
+/* Names them. False: there are none, or there is no cluster. */
+bool archive_watch_write_archives(const Catalog *catalog, Buf *out);
+#define ARCHIVES_REMEDY "Recover what you need, then move or delete them"
+/* Appends both to the warnings of /healthz. */
 void archive_watch_write_warning(const Catalog *catalog, Buf *out);

@@ -3,6 +3,7 @@
 #include "base/sort.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/health/diagnosis_private.h"
+#include "jetstream/catalog/health/own_report.h"
 #include "jetstream/catalog/meta/catalog_cluster.h"
 #include "jetstream/catalog/meta/meta_members.h"
 #include "jetstream/catalog/plan/plan_status.h"
@@ -10,6 +11,8 @@
 
 /* Beyond so many streams with a fault or a change, it costs less to read all than to select. */
 enum { SUSPECTS_MAX = 4096 };
+/* The streams with further causes of one condition are only counted. */
+enum { CAUSES_MAX = 12 };
 
 /* ---- servers ---- */
 
@@ -47,6 +50,9 @@ static void list_server(const Inspection *all, const Member *member, ServerState
         .backup = arena_copy(diagnosis->arena, summary->backup),
         .file_bytes = summary->file_bytes,
         .memory_bytes = summary->memory_bytes};
+    ServerDiagnosis *server = &diagnosis->servers[at];
+    server->has_report = own_report_parse(summary->report, &server->facts, &server->findings);
+    server->findings = arena_copy(diagnosis->arena, server->findings);
 }
 
 /* Of ServerDiagnosis, ClusterDiagnosis and Awaited, which all begin with the name. */
@@ -70,6 +76,7 @@ static void inspect_servers(Inspection *all) {
         if (member->recorded_cluster)
             holder->cluster = arena_copy(diagnosis->arena, member_cluster(member));
         holder->fault = state.fault;
+        holder->is_memory_full = member->room.is_memory_full;
         if (holder->fault == FAULT_OTHER_STORE && is_being_replaced(catalog, member))
             diagnosis->is_replacing_store = true;
         if (catalog_is_online(catalog, member->server->number))
@@ -142,6 +149,10 @@ Fault fault_of_replica(const Holder *holder, const Asset *asset, size_t at) {
     Fault fault = server_summary_fault(&holder->summary, asset->group);
     if (!assignment_is_replicated(assignment))
         return is_absent(fault) ? fault : FAULT_NONE;
+    if (fault == FAULT_CATCHING_UP && holder->is_memory_full)
+        return FAULT_NO_MEMORY;
+    if (fault == FAULT_CATCHING_UP && server_summary_lags_briefly(&holder->summary, asset->group))
+        fault = FAULT_NONE;
     /* Its server may not even have made it yet. */
     bool is_added = assignment->change != CHANGE_NONE &&
                     replica_life(assignment->replicas[at]) > assignment->epoch;
@@ -243,12 +254,50 @@ static const StreamDiagnosis *describe_awaited_stream(const Inspection *all, con
     return stream;
 }
 
-static void list_stream(Inspection *all, const Asset *asset) {
+static StreamDiagnosis describe_with_hold(const Inspection *all, const Asset *asset) {
     StreamDiagnosis stream = describe_stream(all, asset);
 
     if (stream.condition == CONDITION_HELD)
         stream.awaited_stream = describe_awaited_stream(all, asset);
-    all->diagnosis->streams[all->diagnosis->stream_count++] = stream;
+    return stream;
+}
+
+/* A remedy that names the stream is for that stream alone. */
+static bool shares_cause(const Inspection *all, const StreamDiagnosis *first,
+                         const StreamDiagnosis *stream, const Asset *asset) {
+    const Holder *holder = holder_of(all, assignment_cluster_server(&asset->assignment));
+
+    if (stream->condition == CONDITION_HELD || first->awaited.count != stream->awaited.count ||
+        (holder && !slice_equal(first->cluster, holder->cluster)))
+        return false;
+    for (size_t i = 0; i < stream->awaited.count; i++) {
+        const Awaited *a = &first->awaited.at[i], *b = &stream->awaited.at[i];
+        if (a->fault != b->fault || !slice_equal(a->server, b->server) ||
+            a->fault == FAULT_DATA_LOST ||
+            (a->fault == FAULT_OTHER_STORE && (first->replicas == 1 || stream->replicas == 1)) ||
+            (a->fault == FAULT_NO_ACCOUNT && !slice_equal(first->account, asset_account(asset))))
+            return false;
+    }
+    return stream->awaited.count ||
+           (first->current == stream->current && first->replicas == stream->replicas);
+}
+
+/* stream: from inspect_stream. */
+static void add_to_cause(const Inspection *all, const StreamDiagnosis *stream, const Asset *asset) {
+    Arena *arena = all->diagnosis->arena;
+    StreamCause **at = &all->diagnosis->causes[stream->condition];
+
+    sort_array(stream->awaited.at, stream->awaited.count, by_server);
+    for (size_t count = 1; *at && !shares_cause(all, &(*at)->first, stream, asset); count++) {
+        if (count == CAUSES_MAX)
+            return;
+        at = &(*at)->next;
+    }
+    if (!*at) {
+        *at = arena_zalloc(arena, sizeof **at);
+        (*at)->first = describe_with_hold(all, asset);
+    }
+    stream_set_add(&(*at)->streams, arena, asset);
 }
 
 static int by_condition(const void *a, const void *b) {
@@ -297,6 +346,8 @@ static void inspect_streams(Inspection *all, const DiagnosisQuery *query) {
         StreamDiagnosis stream = inspect_stream(all, asset, awaited);
         if (stream.condition == CONDITION_HEALTHY)
             continue;
+        if (all->parts & DIAGNOSE_CAUSES)
+            add_to_cause(all, &stream, asset);
         diagnosis->under_replicated_led_here +=
             stream.current < stream.replicas &&
             slice_equal(stream.leader, all->catalog->js->options->server_name);
@@ -308,7 +359,8 @@ static void inspect_streams(Inspection *all, const DiagnosisQuery *query) {
     diagnosis->streams = arena_alloc(diagnosis->arena, (count + 1) * sizeof *diagnosis->streams);
     for (size_t condition = 0; condition < CONDITION_HEALTHY; condition++) {
         for (size_t i = 0; i < found[condition].len && diagnosis->stream_count < count; i++)
-            list_stream(all, found[condition].at[i]);
+            diagnosis->streams[diagnosis->stream_count++] =
+                describe_with_hold(all, found[condition].at[i]);
         vec_done(&found[condition]);
     }
     sort_array(diagnosis->streams, diagnosis->stream_count, by_condition);
@@ -363,7 +415,8 @@ Diagnosis *diagnosis_new_with(const Catalog *catalog, DiagnosisQuery query, unsi
         return NULL;
     Arena *arena = arena_new_small();
     Diagnosis *diagnosis = arena_zalloc(arena, sizeof *diagnosis);
-    Inspection all = {.catalog = catalog, .diagnosis = diagnosis, .now_ns = clock_wall_ns()};
+    Inspection all = {
+        .catalog = catalog, .diagnosis = diagnosis, .now_ns = clock_wall_ns(), .parts = parts};
 
     diagnosis->arena = arena;
     diagnosis->now_ns = all.now_ns;
@@ -399,4 +452,9 @@ bool diagnosis_is_degraded(const Diagnosis *diagnosis) {
         if (diagnosis->counts[i])
             return true;
     return diagnosis->meta != META_HAS_LEADER;
+}
+
+bool diagnosis_is_outage(const Diagnosis *diagnosis) {
+    return diagnosis->meta != META_HAS_LEADER || diagnosis->counts[CONDITION_OFFLINE] ||
+           diagnosis->counts[CONDITION_NO_QUORUM] || diagnosis->counts[CONDITION_HELD];
 }

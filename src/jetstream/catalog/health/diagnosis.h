@@ -7,6 +7,7 @@
  * Taken on the catalog's worker; any thread may read and free it afterwards. */
 #pragma once
 
+#include "jetstream/catalog/health/own_check.h"
 #include "jetstream/catalog/health/server_summary.h"
 
 /* A shorter time without a leader is an election, and no loss of quorum. */
@@ -57,6 +58,13 @@ typedef struct StreamSet {
         Slice account, name;
     } named[STREAM_SET_NAMES_MAX];
 } StreamSet;
+
+/* Streams in one condition that share the cause and the remedy. */
+typedef struct StreamCause {
+    StreamDiagnosis first;
+    StreamSet streams;
+    struct StreamCause *next;
+} StreamCause;
 
 /* Those up to RISK_LAST_WARNING are warnings. */
 typedef enum RiskKind {
@@ -119,6 +127,9 @@ typedef struct ServerDiagnosis {
     ServerIdentity identity;
     Slice backup; /* as in ServerSummary */
     uint64_t file_bytes, memory_bytes;
+    bool has_report; /* else the next two are zero */
+    OwnFacts facts;
+    Slice findings; /* for findings_add_packed */
 } ServerDiagnosis;
 
 /* One cluster of a super-cluster. */
@@ -154,7 +165,8 @@ typedef struct Diagnosis {
     int64_t now_ns;         /* wall */
     uint64_t heal_after_ns; /* 0: never */
     /* From diagnosis_new_with. */
-    Risk *risks; /* a list, by kind */
+    StreamCause *causes[CONDITION_HEALTHY]; /* lists; they may not cover all streams */
+    Risk *risks;                            /* a list, by kind */
     ReplicaMove *moves;
     size_t move_count, move_total;
     DomainLoss *losses; /* by kind and name */
@@ -169,7 +181,12 @@ typedef struct DiagnosisQuery {
 /* NULL: this server is in no cluster. O(servers) while all is well, else O(streams). */
 Diagnosis *diagnosis_new(const Catalog *catalog, DiagnosisQuery query);
 /* The same with further parts, each O(streams). */
-enum { DIAGNOSE_READ_REPLICAS = 1, DIAGNOSE_PLACEMENT = 2, DIAGNOSE_LOSSES = 4 };
+enum {
+    DIAGNOSE_READ_REPLICAS = 1,
+    DIAGNOSE_PLACEMENT = 2,
+    DIAGNOSE_LOSSES = 4,
+    DIAGNOSE_CAUSES = 8
+};
 Diagnosis *diagnosis_new_with(const Catalog *catalog, DiagnosisQuery query, unsigned parts);
 void diagnosis_free(Diagnosis *diagnosis); /* NULL-safe */
 
@@ -180,3 +197,5 @@ static inline bool diagnosis_misses(const ServerDiagnosis *server) {
 }
 
 bool diagnosis_is_degraded(const Diagnosis *diagnosis);
+/* The meta group or a stream takes no writes. */
+bool diagnosis_is_outage(const Diagnosis *diagnosis);

@@ -95,6 +95,8 @@ static void judge_stream(const Inspection *all, const Domains *domains, const As
         const bool leads =
             server == (leader ? leader->number : members_own_number(all->catalog->members));
         voters += votes;
+        if (is_new || (holder && server_summary_lags_briefly(&holder->summary, asset->group)))
+            continue; /* it may be empty, or lack the last writes */
         if (is_usable(fault) || (fault == FAULT_DISK && leads))
             copies[count++] = (Copy){&domains[server], votes};
     }

@@ -8,6 +8,7 @@
 typedef struct Holder {
     Slice name, cluster;
     Fault fault;
+    bool is_memory_full;
     ServerSummary summary;
 } Holder;
 
@@ -17,6 +18,7 @@ typedef struct Inspection {
     Holder *holders; /* by the member's number */
     size_t holder_count;
     int64_t now_ns; /* wall */
+    unsigned parts;
 } Inspection;
 
 /* NULL: the catalog has yet to name that server. */
@@ -30,7 +32,7 @@ static inline bool query_matches(const DiagnosisQuery *query, const Asset *asset
            (!query->stream.len || slice_equal(query->stream, asset->config->name));
 }
 
-/* Of the replica at that position of the assignment, which holder has. */
+/* Of the replica at that position of the assignment, which holder has. A brief lag is none. */
 Fault fault_of_replica(const Holder *holder, const Asset *asset, size_t at);
 void stream_set_add(StreamSet *set, Arena *arena, const Asset *asset);
 

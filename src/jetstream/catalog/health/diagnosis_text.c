@@ -1,11 +1,7 @@
 #include "jetstream/catalog/health/diagnosis_text.h"
 
-#include <ctype.h>
-#include <string.h>
-
 #include "base/mem.h"
 #include "jetstream/catalog/health/risk_text.h"
-#include "proto/json_members.h"
 #include "proto/timefmt.h"
 
 /* A server that is down for less may be restarting, so its removal is not offered. */
@@ -33,6 +29,8 @@ static const struct {
                          "have lost a part of the only copy"},
     [FAULT_INDEX_UNREADABLE] = {"index_unreadable", "cannot read its index",
                                 "cannot read its index"},
+    [FAULT_NO_MEMORY] = {"no_memory", "refuses data for lack of memory",
+                         "refuse data for lack of memory"},
 };
 
 static const struct {
@@ -88,7 +86,7 @@ static void write_names(Buf *out, const char *before, AwaitedList list, Fault fa
     }
 }
 
-static void write_faults(Buf *out, AwaitedList list) {
+void diagnosis_write_faults(Buf *out, AwaitedList list) {
     const char *separator = "";
 
     for (Fault fault = FAULT_OFFLINE; fault < FAULT_KINDS; fault++) {
@@ -103,21 +101,6 @@ static void write_faults(Buf *out, AwaitedList list) {
 
 /* ---- remedies: each sentence begins with a blank ---- */
 
-static void write_shell_word(Buf *out, Slice word) {
-    bool is_plain = true;
-
-    for (size_t i = 0; i < word.len; i++)
-        is_plain &= isalnum((unsigned char)word.ptr[i]) || memchr("-_.", word.ptr[i], 3);
-    if (is_plain) {
-        buf_append(out, word);
-        return;
-    }
-    buf_append_char(out, '\'');
-    for (size_t i = 0; i < word.len; i++)
-        buf_append(out, word.ptr[i] == '\'' ? LIT("'\\''") : slice_from(word.ptr + i, 1));
-    buf_append_char(out, '\'');
-}
-
 /* The steps that lose nothing. With a quorum, a lost store is rebuilt without any. */
 static void write_repairs(Buf *out, AwaitedList list, bool has_quorum) {
     write_names(out, " Start or reconnect ", list, FAULT_OFFLINE, ".");
@@ -130,11 +113,12 @@ static void write_repairs(Buf *out, AwaitedList list, bool has_quorum) {
                     count_with(list, FAULT_OTHER_STORE) == 1 ? " with its old store."
                                                              : " with their old stores.");
     write_names(out, " Free space or repair the disk on ", list, FAULT_DISK, ".");
+    write_names(out, " Give ", list, FAULT_NO_MEMORY, " more memory, or delete data.");
 }
 
 void diagnosis_write_transfer_command(Buf *out, Slice account) {
     buf_append_lit(out, "`holdwater transfer ");
-    write_shell_word(out, account);
+    shell_word_write(out, account);
     buf_append_lit(out, " ACCOUNT`");
 }
 
@@ -173,21 +157,18 @@ static const ServerDiagnosis *longest_offline(const Diagnosis *diagnosis, Awaite
 }
 
 void diagnosis_write_evacuation(Buf *out, const ServerDiagnosis *server) {
-    Buf body = {0};
-
     buf_printf(out, "%.*s is evacuated", SLICE_ARG(server->name));
     if (server->replicas)
-        buf_printf(out, ", but still has %u replica%s.", server->replicas,
+        buf_printf(out, ", but still has %u replica%s", server->replicas,
                    server->replicas == 1 ? "" : "s");
     else
-        buf_append_lit(out, " and empty, so it can be removed.");
-    buf_append_char(&body, '{');
-    json_add_text(&body, "peer", server->name);
-    buf_append_lit(&body, ",\"undo\":true}");
-    buf_append_lit(out, " To use it again, run `nats req '$JS.API.SERVER.EVACUATE' ");
-    write_shell_word(out, buf_slice(&body));
-    buf_append_lit(out, "` in the system account.");
-    buf_done(&body);
+        buf_append_lit(out, " and empty, so it can be removed");
+}
+
+void diagnosis_write_evacuation_remedy(Buf *out, const ServerDiagnosis *server) {
+    buf_append_lit(out, " To use it again, run `holdwater evacuate ");
+    shell_word_write(out, server->name);
+    buf_append_lit(out, " --undo`.");
 }
 
 /* A server that was lost with its cluster is no member, but streams may wait for it. */
@@ -199,39 +180,35 @@ static void write_server_removal(Buf *out, const Diagnosis *diagnosis, AwaitedLi
         return;
     buf_printf(out, " If %.*s is gone for good, run `nats server cluster peer-remove ",
                SLICE_ARG(server));
-    write_shell_word(out, server);
+    shell_word_write(out, server);
     buf_printf(out, "` in the system account; %s.",
                member && member->replicas == 0 ? "it has no replicas"
                                                : "what only that server has is lost");
 }
 
-/* `nats stream cluster peer-remove` asks for the stream's info first, which an offline one lacks.
- */
-static void write_peer_removal(Buf *out, const StreamDiagnosis *stream, Slice server) {
-    Buf subject = {0}, body = {0};
+/* server: may be empty. request: what the command sends, for programs. */
+static void write_stream_command(Buf *out, const StreamDiagnosis *stream, const char *command,
+                                 Slice server, const char *request) {
+    buf_printf(out, "`holdwater %s ", command);
+    shell_word_write(out, stream->name);
+    buf_append(out, server.len ? LIT(" ") : LIT(""));
+    shell_word_write(out, server);
+    buf_append_lit(out, " --account ");
+    shell_word_write(out, stream->account);
+    buf_printf(out, "` (the request $JS.API.STREAM.%s.%.*s)", request, SLICE_ARG(stream->name));
+}
 
-    buf_printf(&subject, "$JS.API.STREAM.PEER.REMOVE.%.*s", SLICE_ARG(stream->name));
-    buf_append_char(&body, '{');
-    json_add_text(&body, "peer", server);
-    buf_append_char(&body, '}');
-    buf_append_lit(out, " If that store is lost, run `nats req ");
-    write_shell_word(out, buf_slice(&subject));
-    buf_append_char(out, ' ');
-    write_shell_word(out, buf_slice(&body));
-    buf_append_lit(out, "` in the stream's account; the stream then begins empty.");
-    buf_done(&subject);
-    buf_done(&body);
+static void write_peer_removal(Buf *out, const StreamDiagnosis *stream, Slice server) {
+    buf_append_lit(out, " If that store is lost, run ");
+    write_stream_command(out, stream, "give-up", server, "PEER.REMOVE");
+    buf_append_lit(out, "; the stream then begins empty.");
 }
 
 static void write_loss_remedy(Buf *out, const StreamDiagnosis *stream) {
-    Buf subject = {0};
-
     write_names(out, " Put the damaged file back on ", stream->awaited, FAULT_DATA_LOST,
-                " and restart it. To continue with what is left, run `nats req ");
-    buf_printf(&subject, "$JS.API.STREAM.ACCEPT_LOSS.%.*s", SLICE_ARG(stream->name));
-    write_shell_word(out, buf_slice(&subject));
-    buf_append_lit(out, " ''` in the stream's account.");
-    buf_done(&subject);
+                " and restart it. To continue with what is left, run ");
+    write_stream_command(out, stream, "accept-loss", LIT(""), "ACCEPT_LOSS");
+    buf_append_char(out, '.');
 }
 
 static bool is_unreachable(const Diagnosis *diagnosis, Slice cluster) {
@@ -272,8 +249,7 @@ static void write_replica_remedy(Buf *out, const Diagnosis *diagnosis,
     if (replaced.len && stream->replicas == 1)
         write_peer_removal(out, stream, replaced);
     else if (replaced.len)
-        buf_append_lit(out, " If the old data is lost, run `nats req '$JS.API.META.RESCUE' "
-                            "'{\"quorum_needed\":1}'` in the system account; all such streams "
+        buf_append_lit(out, " If the old data is lost, run `holdwater rescue`; all such streams "
                             "then continue from the replicas that are left.");
 }
 
@@ -319,14 +295,14 @@ static void write_hold_cause(Buf *out, const StreamDiagnosis *awaited) {
     }
     buf_printf(out, "stream '%.*s'%s", SLICE_ARG(awaited->name),
                awaited->awaited.count ? "; " : "");
-    write_faults(out, awaited->awaited);
+    diagnosis_write_faults(out, awaited->awaited);
 }
 
 void diagnosis_write_cause(Buf *out, const StreamDiagnosis *stream) {
     if (stream->condition == CONDITION_HELD)
         write_hold_cause(out, stream->awaited_stream);
     else if (stream->awaited.count)
-        write_faults(out, stream->awaited);
+        diagnosis_write_faults(out, stream->awaited);
     else if (stream->current < stream->replicas)
         buf_printf(out, "only %u of %u replicas have a server", stream->current, stream->replicas);
     else
@@ -335,28 +311,31 @@ void diagnosis_write_cause(Buf *out, const StreamDiagnosis *stream) {
 
 /* ---- the cluster ---- */
 
-static void write_meta_problem(Buf *out, const Diagnosis *diagnosis) {
-    AwaitedList awaited = diagnosis->meta_awaited;
+void diagnosis_write_majority_remedy(Buf *out, const Diagnosis *diagnosis) {
+    const AwaitedList awaited = diagnosis->meta_awaited;
 
+    write_repairs(out, awaited, false);
+    if (count_with(awaited, FAULT_OFFLINE) || count_with(awaited, FAULT_OTHER_STORE))
+        buf_append_lit(out, " Only if their data is lost for good, run `holdwater rescue`; "
+                            "it continues from what is left.");
+}
+
+static void write_meta_problem(Buf *out, const Diagnosis *diagnosis) {
     if (diagnosis->meta == META_ELECTING) {
         buf_append_lit(out, "The servers have not elected a meta leader yet.");
     } else if (diagnosis->meta == META_NO_MAJORITY) {
         buf_append_lit(out, "The cluster has no majority: ");
-        write_faults(out, awaited);
+        diagnosis_write_faults(out, diagnosis->meta_awaited);
         buf_append_char(out, '.');
-        write_repairs(out, awaited, false);
-        if (count_with(awaited, FAULT_OFFLINE) || count_with(awaited, FAULT_OTHER_STORE))
-            buf_append_lit(out,
-                           " Only if their data is lost for good, run `nats server cluster rescue` "
-                           "in the system account; it continues from what is left.");
+        diagnosis_write_majority_remedy(out, diagnosis);
     }
 }
 
 static void write_healing(Buf *out, const Diagnosis *diagnosis, const ServerDiagnosis *server) {
     if (server->replicas == 0 || server->is_evacuated || server->is_dead)
         return;
-    buf_append_lit(out, " `nats server cluster evacuate ");
-    write_shell_word(out, server->name);
+    buf_append_lit(out, " `holdwater evacuate ");
+    shell_word_write(out, server->name);
     buf_append_lit(out, "` replaces its replicas without a loss, if other servers can take them");
     if (diagnosis->heal_after_ns) {
         buf_printf(out, "; that begins by itself when %s for ",
@@ -383,6 +362,19 @@ static void write_offline_server(Buf *out, const Diagnosis *diagnosis, AwaitedLi
     write_server_removal(out, diagnosis, list);
 }
 
+/* Without a meta leader no request would be answered. */
+void diagnosis_write_server_remedy(Buf *out, const Diagnosis *diagnosis, AwaitedList list) {
+    write_repairs(out, list,
+                  diagnosis->meta == META_HAS_LEADER && !diagnosis->counts[CONDITION_OFFLINE] &&
+                      !diagnosis->counts[CONDITION_NO_QUORUM]);
+    if (diagnosis->meta != META_HAS_LEADER)
+        return;
+    for (size_t i = 0; i < diagnosis->server_count; i++)
+        if (diagnosis->servers[i].has_failed_disk && count_with(list, diagnosis->servers[i].fault))
+            write_healing(out, diagnosis, &diagnosis->servers[i]);
+    write_offline_server(out, diagnosis, list);
+}
+
 static void write_servers(Buf *out, const Diagnosis *diagnosis) {
     AwaitedList list = {mem_alloc((diagnosis->server_count + 1) * sizeof *list.at), 0};
 
@@ -391,7 +383,7 @@ static void write_servers(Buf *out, const Diagnosis *diagnosis) {
             list.at[list.count++] =
                 (Awaited){diagnosis->servers[i].name, diagnosis->servers[i].fault};
     if (list.count && diagnosis->meta != META_NO_MAJORITY) {
-        write_faults(out, list);
+        diagnosis_write_faults(out, list);
         buf_append_lit(out, ". ");
     }
     buf_printf(out,
@@ -402,15 +394,8 @@ static void write_servers(Buf *out, const Diagnosis *diagnosis) {
                diagnosis->counts[CONDITION_UNDER_REPLICATED]);
     if (diagnosis->counts[CONDITION_HELD])
         buf_printf(out, " Held by a transaction: %zu.", diagnosis->counts[CONDITION_HELD]);
-    if (diagnosis->meta == META_HAS_LEADER) {
-        write_repairs(out, list,
-                      !diagnosis->counts[CONDITION_OFFLINE] &&
-                          !diagnosis->counts[CONDITION_NO_QUORUM]);
-        for (size_t i = 0; i < diagnosis->server_count; i++)
-            if (diagnosis->servers[i].has_failed_disk)
-                write_healing(out, diagnosis, &diagnosis->servers[i]);
-        write_offline_server(out, diagnosis, list);
-    }
+    if (diagnosis->meta == META_HAS_LEADER)
+        diagnosis_write_server_remedy(out, diagnosis, list);
     mem_free(list.at);
 }
 
@@ -428,18 +413,24 @@ static Slice failover_target(const Diagnosis *diagnosis) {
     return count == 1 ? name : LIT("CLUSTER");
 }
 
+void diagnosis_write_failover(Buf *out, const Diagnosis *diagnosis, Slice cluster) {
+    buf_append_lit(out, "If it is down, `holdwater failover --from ");
+    shell_word_write(out, cluster);
+    buf_append_lit(out, " --to ");
+    shell_word_write(out, failover_target(diagnosis));
+    buf_append_lit(out, "` continues them from their read replicas.");
+}
+
 static void write_unreachable_clusters(Buf *out, const Diagnosis *diagnosis) {
     for (size_t i = 0; i < diagnosis->cluster_count; i++) {
         if (diagnosis->clusters[i].online)
             continue;
         buf_printf(out,
                    "Cluster %.*s cannot be reached; if it is only cut off, it still serves its "
-                   "streams. If it is down, `holdwater failover --from ",
+                   "streams. ",
                    SLICE_ARG(diagnosis->clusters[i].name));
-        write_shell_word(out, diagnosis->clusters[i].name);
-        buf_append_lit(out, " --to ");
-        write_shell_word(out, failover_target(diagnosis));
-        buf_append_lit(out, "` continues them from their read replicas. ");
+        diagnosis_write_failover(out, diagnosis, diagnosis->clusters[i].name);
+        buf_append_char(out, ' ');
     }
 }
 

@@ -13,14 +13,27 @@ const char *stream_condition_name(StreamCondition condition);
 /* "is offline" */
 const char *fault_text(Fault fault);
 
-/* Of an evacuated server: what is left on it, and how to go on or back. */
+#define SINGLE_COPY_REMEDY                                                                         \
+    "Run `holdwater replicate` for all of them, or `nats stream edit NAME --replicas 3` for one. " \
+    "Set `jetstream { min_replicas: 3 }` for new streams."
+
+/* "n2 and n3 are offline" */
+void diagnosis_write_faults(Buf *out, AwaitedList list);
+/* Of an evacuated server: what is left on it. */
 void diagnosis_write_evacuation(Buf *out, const ServerDiagnosis *server);
+/* What to do if that cluster is down. */
+void diagnosis_write_failover(Buf *out, const Diagnosis *diagnosis, Slice cluster);
+
+/* Each sentence of these three begins with a blank. They may write none. */
+void diagnosis_write_evacuation_remedy(Buf *out, const ServerDiagnosis *server);
+void diagnosis_write_majority_remedy(Buf *out, const Diagnosis *diagnosis);
+void diagnosis_write_server_remedy(Buf *out, const Diagnosis *diagnosis, AwaitedList list);
 
 /* Why there is no meta leader, the servers with faults, and the numbers of streams; nothing if all
  * is well. */
 void diagnosis_write_summary(Buf *out, const Diagnosis *diagnosis);
 
-/* "n2 and n3 are offline" */
+/* Why it is not healthy. */
 void diagnosis_write_cause(Buf *out, const StreamDiagnosis *stream);
 /* Whole sentences; nothing if the stream recovers by itself. */
 void diagnosis_write_remedy(Buf *out, const Diagnosis *diagnosis, const StreamDiagnosis *stream);

@@ -1,9 +1,13 @@
 #include "jetstream/catalog/health/health.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "jetstream/catalog/catalog_takeover.h"
+#include "jetstream/catalog/health/diagnosis.h"
 #include "jetstream/catalog/health/group_facts.h"
+#include "jetstream/catalog/health/own_report.h"
+#include "jetstream/catalog/meta/catalog_cluster.h"
 #include "jetstream/catalog/meta/membership.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/start_wait.h"
@@ -37,7 +41,7 @@ typedef struct LocalStream {
 
 static GroupReasons tolerated_in_meta(const Catalog *catalog, const ReplicaStatus *status,
                                       HealthScope scope) {
-    GroupReasons tolerated = scope == HEALTH_SETTLED ? 0 : OF_OTHERS | OF_OPEN_CHANGE;
+    GroupReasons tolerated = scope >= HEALTH_SETTLED ? 0 : OF_OTHERS | OF_OPEN_CHANGE;
     size_t voters = 0;
 
     for (size_t i = 0; i < status->peer_count; i++)
@@ -153,6 +157,13 @@ static GroupReasons tolerated_in_stream(const Catalog *catalog, const Asset *ass
     return ~(awaited | OF_OPEN_CHANGE);
 }
 
+/* The server's summary shows a lag that lasts. */
+static GroupReasons tolerated_while_busy(const Asset *asset) {
+    const bool is_new =
+        asset->assignment.epoch == 0 && llabs(clock_wall_ns() - asset->created_ns) < QUORUM_LOST_NS;
+    return is_new ? REASON_BEHIND | REASON_NOT_CREATED | REASON_NO_LEADER : REASON_BEHIND;
+}
+
 void health_tick(Catalog *catalog) {
     AssignedReplica room[ASSIGNED_MAX];
 
@@ -198,9 +209,12 @@ static UnhealthyStream name_of(const Health *health, const Asset *asset) {
 static void check_asset(Health *health, const Catalog *catalog, const Asset *asset) {
     AssignedReplica room[ASSIGNED_MAX];
     GroupFacts facts = group_facts_of_stream(catalog, asset, room);
-    const GroupReasons tolerated =
-        health->scope == HEALTH_SETTLED ? 0 : tolerated_in_stream(catalog, asset);
+    GroupReasons tolerated = 0;
 
+    if (health->scope == HEALTH_SERVER)
+        tolerated = tolerated_in_stream(catalog, asset);
+    else if (health->scope == HEALTH_BUSY && health->is_steady)
+        tolerated = tolerated_while_busy(asset);
     if (facts.own == OWN_NONE) {
         const GroupReasons reasons = group_health(&facts) & ~tolerated;
         if (reasons)
@@ -230,6 +244,7 @@ static void check_catalog(Health *health, Catalog *catalog) {
         return;
     health_tick(catalog); /* a change that begins after a probe has passed is not awaited */
     health->has_slow_disk = has_slow_disk(catalog);
+    health->is_steady = catalog->cluster && own_report_is_steady(catalog->cluster->own_report);
     health->arena = arena_new();
     if (health->account.len && health->stream.len) {
         asset = catalog_find(catalog, health->account, health->stream);

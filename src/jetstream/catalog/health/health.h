@@ -21,6 +21,7 @@ typedef enum HealthScope {
     HEALTH_SERVER,  /* the three rules above */
     HEALTH_META,    /* only the first */
     HEALTH_SETTLED, /* no reason is tolerated */
+    HEALTH_BUSY,    /* the same, but for a stream's first seconds and a brief lag (own_report.h) */
 } HealthScope;
 
 typedef struct UnhealthyStream {
@@ -39,6 +40,7 @@ typedef struct Health {
 
     Arena *arena; /* private, like the rest */
     VEC(struct LocalStream) local;
+    bool is_steady;     /* own_report_is_steady */
     bool has_slow_disk; /* or one that hangs (meta/unfit.h) */
 } Health;
 

@@ -1,31 +1,39 @@
 #include "jetstream/catalog/health/risk_text.h"
 
 static const struct {
-    const char *name, *before_place, *before_why, *remedy;
+    FindingKind finding;
+    const char *before_place, *before_why, *remedy;
 } risks[RISK_KINDS] = {
-    [RISK_READ_REPLICA_MISSING] = {"read_replica_missing", "without the read replica in ", ", as ",
+    [RISK_READ_REPLICA_MISSING] = {FINDING_READ_REPLICA_MISSING, "without the read replica in ",
+                                   ", as ",
                                    "It is copied as soon as that changes. To do without it, take "
                                    "the cluster out of the metadata holdwater.read_replicas."},
-    [RISK_READ_REPLICA_BEHIND] = {"read_replica_behind", "with a read replica on ", ", which ",
+    [RISK_READ_REPLICA_BEHIND] = {FINDING_READ_REPLICA_BEHIND, "with a read replica on ",
+                                  ", which ",
                                   "Until it is current, a forced failover loses what it lacks."},
     [RISK_NO_OTHER_REGION] =
-        {"no_other_region",
+        {FINDING_NO_OTHER_REGION,
          "without a read replica, as holdwater.read_replicas names only the own cluster ", "",
          "Name both regions in that metadata, or set it to none."},
-    [RISK_SHARED_ZONE] = {"shared_zone", "with two replicas in one zone", "",
+    [RISK_SHARED_ZONE] = {FINDING_SHARED_ZONE, "with two replicas in one zone", "",
                           "Run `holdwater balance`."},
-    [RISK_WRONG_TAGS] = {"wrong_tags", "with a replica on a server whose tags do not suit", "",
-                         "Run `holdwater balance`."},
-    [RISK_CANNOT_MOVE] = {"cannot_move", "with a replica on ", " that no other server can take",
+    [RISK_WRONG_TAGS] = {FINDING_WRONG_TAGS, "with a replica on a server whose tags do not suit",
+                         "", "Run `holdwater balance`."},
+    [RISK_CANNOT_MOVE] = {FINDING_CANNOT_MOVE, "with a replica on ",
+                          " that no other server can take",
                           "Add a server that has the room and suits the placement."},
     [RISK_LACKS_ROOM] =
-        {"lacks_room", "waiting for room, as ", " lacks ",
+        {FINDING_LACKS_ROOM, "waiting for room, as ", " lacks ",
          "Add that much room, delete data, or add a server; the copies then begin by themselves. "
          "Healing leaves a tenth of each server free, and an evacuation does not."},
 };
 
 const char *risk_name(RiskKind kind) {
-    return risks[kind].name;
+    return finding_class(risks[kind].finding).name.ptr;
+}
+
+FindingKind risk_finding(RiskKind kind) {
+    return risks[kind].finding;
 }
 
 const char *risk_remedy(RiskKind kind) {

@@ -5,6 +5,7 @@
 
 /* As /clusterz has it: "read_replica_missing". */
 const char *risk_name(RiskKind kind);
+FindingKind risk_finding(RiskKind kind);
 /* Completes "3 streams ...". */
 void risk_write_cause(Buf *out, const Risk *risk);
 /* Whole sentences. */

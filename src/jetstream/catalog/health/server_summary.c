@@ -8,6 +8,8 @@
 #include "base/sort.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/health/group_health.h"
+#include "jetstream/catalog/health/own_report.h"
+#include "jetstream/catalog/meta/catalog_cluster.h"
 #include "jetstream/catalog/meta/meta_members.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/stream/batch/txn_state.h"
@@ -31,8 +33,9 @@ enum { PART_RELEASE, PART_BUILD, PART_MONITOR_URL, PART_FAULTS, PARTS };
 
 /* CATALOG_SUMMARY, little-endian. The parts follow, and then a u32 length and so many bytes of
  * GroupHold, sorted by group, and likewise the status of backups and, from level 11 on, the u32
- * numbers of the members that the sender hears. Release 0.2.0 ends before these; a later one may
- * append more. */
+ * numbers of the members that the sender hears. Release 0.2.0 ends before these, and release 0.4
+ * after them. Then come the u32 groups that lag briefly, sorted, and the sender's OwnReport. A
+ * later release may append more. */
 typedef struct __attribute__((packed)) SummaryHead {
     uint64_t file_bytes, memory_bytes;
     uint32_t lengths[PARTS];
@@ -55,6 +58,8 @@ typedef struct Sweep {
     Mail mail; /* first */
     VEC(GroupFault) faults;
     VEC(GroupHold) holds;
+    VEC(ReplicaLag) lags; /* one for each of the faults */
+    Mail *then;
 } Sweep;
 
 static ServerIdentity own_identity;
@@ -70,7 +75,7 @@ void server_summary_set_backup(Slice json) {
     (void)bytes_put(own_backup, slice_first(json, own_backup_len));
 }
 
-/* Of GroupFault and GroupHold, which both begin with the group. */
+/* Of GroupFault, GroupHold and ReplicaLag, which all begin with the group. */
 static int by_group(const void *a, const void *b) {
     uint32_t x = bytes_get_u32(a), y = bytes_get_u32(b);
     return (x > y) - (x < y);
@@ -128,6 +133,8 @@ void server_summary_on_message(Catalog *catalog, Slice server, Slice body) {
     body = slice_from_at(body, sizeof head);
     if (length > body.len)
         return;
+    if (catalog->cluster && !server_summary_of(catalog, server).is_fresh)
+        own_report_note_return(catalog->cluster->own_report);
     server_summary_forget(catalog, server);
     if (catalog->summaries.len >= SUMMARIES_MAX && !forget_one_silent(catalog))
         return;
@@ -139,6 +146,7 @@ void server_summary_on_message(Catalog *catalog, Slice server, Slice body) {
         parts[i] = slice_from(received->bytes + at, head.lengths[i]);
     Slice rest = slice_from(received->bytes + server.len + length, body.len - length);
     const Slice holds = cut_appendix(&rest), backup = cut_appendix(&rest);
+    const Slice heard = cut_appendix(&rest), lags = cut_appendix(&rest);
     received->at_ns = catalog->js->home->now_ns;
     received->summary = (ServerSummary){
         .identity = {parts[PART_RELEASE], parts[PART_BUILD], parts[PART_MONITOR_URL]},
@@ -147,7 +155,9 @@ void server_summary_on_message(Catalog *catalog, Slice server, Slice body) {
         .faults = parts[PART_FAULTS],
         .holds = holds,
         .backup = is_json_object(backup) ? backup : (Slice){0},
-        .heard = cut_appendix(&rest),
+        .heard = heard,
+        .lags = lags,
+        .report = cut_appendix(&rest),
         .is_fresh = true};
     map_put(&catalog->summaries, slice_from(received->bytes, server.len), received);
 }
@@ -189,6 +199,11 @@ Fault server_summary_fault(const ServerSummary *summary, uint32_t group) {
     return found || count >= FAULTS_MAX ? FAULT_CATCHING_UP : FAULT_NONE;
 }
 
+bool server_summary_lags_briefly(const ServerSummary *summary, uint32_t group) {
+    const size_t count = summary->lags.len / sizeof group;
+    return count && bsearch(&group, summary->lags.ptr, count, sizeof group, by_group);
+}
+
 const GroupHold *server_summary_hold(const ServerSummary *summary, uint32_t group) {
     const size_t count = summary->holds.len / sizeof(GroupHold);
     return count ? bsearch(&group, summary->holds.ptr, count, sizeof(GroupHold), by_group) : NULL;
@@ -228,8 +243,26 @@ static void append_heard(Buf *body, const Catalog *catalog) {
     buf_append_bytes(body, numbers, count * sizeof *numbers);
 }
 
-static void send_summary(Catalog *catalog, Slice faults, Slice holds) {
+static void append_appendix(Buf *body, Slice appendix) {
+    bytes_append_u32(body, (uint32_t)appendix.len);
+    buf_append(body, appendix);
+}
+
+/* Below RECOVERY_LEVEL the check of a settled cluster relies on the faults in the summaries. */
+static void append_report(Buf *body, const Catalog *catalog, const Sweep *sweep) {
+    OwnReport *report = catalog->cluster->own_report;
+    Buf lags = {0};
+
+    if (jetstream_has_level(catalog->js, RECOVERY_LEVEL))
+        own_report_write_lags(report, sweep->lags.at, sweep->lags.len, &lags);
+    append_appendix(body, buf_slice(&lags));
+    append_appendix(body, own_report_bytes(report));
+    buf_done(&lags);
+}
+
+static void send_summary(Catalog *catalog, const Sweep *sweep) {
     const JetStream *js = catalog->js;
+    const Slice faults = slice_from(sweep->faults.at, sweep->faults.len * sizeof(GroupFault));
     Buf body = {0};
     SummaryHead head = {.file_bytes = usage_of_server(js, STORAGE_FILE),
                         .memory_bytes = usage_of_server(js, STORAGE_MEMORY)};
@@ -241,20 +274,28 @@ static void send_summary(Catalog *catalog, Slice faults, Slice holds) {
     buf_append_bytes(&body, &head, sizeof head);
     for (size_t i = 0; i < PARTS; i++)
         buf_append(&body, parts[i]);
-    buf_append_bytes(&body, &(uint32_t){(uint32_t)holds.len}, sizeof(uint32_t));
-    buf_append(&body, holds);
-    bytes_append_u32(&body, (uint32_t)own_backup_len);
-    buf_append_bytes(&body, own_backup, own_backup_len);
+    append_appendix(&body, slice_from(sweep->holds.at, sweep->holds.len * sizeof(GroupHold)));
+    append_appendix(&body, slice_from(own_backup, own_backup_len));
     if (catalog->members && members_committed_level(catalog->members) >= INTEGRITY_LEVEL)
         append_heard(&body, catalog);
+    else if (catalog->cluster->own_report)
+        append_appendix(&body, (Slice){0});
+    if (catalog->cluster->own_report)
+        append_report(&body, catalog, sweep);
     js->remote_ops->tell(js->remote_ops->cookie, (Slice){0}, CATALOG_SUMMARY, buf_slice(&body));
     server_summary_on_message(catalog, js->options->server_name, buf_slice(&body));
     buf_done(&body);
 }
 
+static void add_lag(Sweep *sweep, ReplicaLag lag, Fault fault) {
+    if (sweep->faults.len == FAULTS_MAX)
+        return;
+    vec_push(&sweep->faults, ((GroupFault){lag.group, (uint8_t)fault}));
+    vec_push(&sweep->lags, lag);
+}
+
 static void add_fault(Sweep *sweep, uint32_t group, Fault fault) {
-    if (sweep->faults.len < FAULTS_MAX)
-        vec_push(&sweep->faults, ((GroupFault){group, (uint8_t)fault}));
+    add_lag(sweep, (ReplicaLag){.group = group}, fault);
 }
 
 static void add_missing_accounts(Sweep *sweep, const Catalog *catalog) {
@@ -285,7 +326,7 @@ static void check_replica(JournalGroup *group, void *cookie) {
     else if (reasons & REASON_NO_LEADER)
         add_fault(cookie, group->id, FAULT_NO_LEADER);
     else if (reasons)
-        add_fault(cookie, group->id, FAULT_CATCHING_UP);
+        add_lag(cookie, (ReplicaLag){group->id, reasons == REASON_BEHIND}, FAULT_CATCHING_UP);
 }
 
 static Fault fault_of_offline(const JournalGroup *group) {
@@ -332,18 +373,22 @@ static void on_sweep(Worker *here, Mail *mail) {
         add_missing_accounts(sweep, catalog);
         sort_vec(&sweep->faults, by_group);
         sort_vec(&sweep->holds, by_group);
-        send_summary(catalog, slice_from(sweep->faults.at, sweep->faults.len * sizeof(GroupFault)),
-                     slice_from(sweep->holds.at, sweep->holds.len * sizeof(GroupHold)));
+        sort_vec(&sweep->lags, by_group);
+        send_summary(catalog, sweep);
     }
+    if (sweep->then)
+        worker_post(here, here, sweep->then);
+    vec_done(&sweep->lags);
     vec_done(&sweep->faults);
     vec_done(&sweep->holds);
     mem_free(sweep);
 }
 
-void server_summary_share(Catalog *catalog) {
+void server_summary_share(Catalog *catalog, Mail *then) {
     Worker *home = catalog->js->home;
     Sweep *sweep = mem_zalloc(sizeof *sweep);
 
     sweep->mail.arrive = on_sweep;
+    sweep->then = then;
     worker_post(home, home->all[home->count - 1], &sweep->mail);
 }

@@ -20,6 +20,7 @@ typedef enum Fault {
     FAULT_DATA_LOST,        /* journal/offline.h */
     FAULT_INDEX_UNREADABLE, /* likewise, and no other replica repairs it */
     FAULT_NO_LINK,          /* other servers hear it; never sent */
+    FAULT_NO_MEMORY,        /* it is behind, as it refuses data; never sent */
     FAULT_KINDS
 } Fault;
 
@@ -41,6 +42,8 @@ typedef struct ServerSummary {
     Slice holds;   /* for server_summary_hold */
     Slice backup;  /* a JSON object; empty: it has not told */
     Slice heard;   /* for server_summaries_hear */
+    Slice lags;    /* for server_summary_lags_briefly */
+    Slice report;  /* for own_report_parse; empty: it has not told */
     bool is_fresh; /* else all is zero */
 } ServerSummary;
 
@@ -49,8 +52,9 @@ void server_summary_set_identity(ServerIdentity identity);
 /* The status of its backups, a JSON object. Copies it. */
 void server_summary_set_backup(Slice json);
 
-/* Each second: asks the workers about their replicas that are not idle, then tells all servers. */
-void server_summary_share(Catalog *catalog);
+/* Each second: asks the workers about their replicas that are not idle, then tells all servers.
+ * then: NULL, or a mail that is posted to the catalog's worker afterwards. */
+void server_summary_share(Catalog *catalog, Mail *then);
 void server_summary_on_message(Catalog *catalog, Slice server, Slice body);
 /* The link to that server is down, so it may come back in another state. */
 void server_summary_forget(Catalog *catalog, Slice server);
@@ -61,6 +65,8 @@ ServerSummary server_summary_of(const Catalog *catalog, Slice server);
 /* Some server has just said that it gets the reports of that member. */
 bool server_summaries_hear(const Catalog *catalog, uint32_t server);
 Fault server_summary_fault(const ServerSummary *summary, uint32_t group);
+/* Its FAULT_CATCHING_UP is the ordinary lag of a busy follower (own_report.h). */
+bool server_summary_lags_briefly(const ServerSummary *summary, uint32_t group);
 /* Copies the entries whose group has a fault or a hold there. False: the summary may not name
  * them all, and nothing was copied. */
 bool server_summary_select(const ServerSummary *summary, const Map64 *from, Map64 *into);

@@ -4,13 +4,15 @@
 #include "base/mem.h"
 #include "io/round.h"
 #include "jetstream/catalog/health/diagnosis_text.h"
-#include "jetstream/catalog/health/health.h"
+#include "jetstream/catalog/health/own_report.h"
+#include "jetstream/catalog/meta/catalog_cluster.h"
 #include "jetstream/catalog/route/remote_ask.h"
 #include "jetstream/catalog/survey.h"
 #include "jetstream/index/packed.h"
 #include "journal/raft/replica.h"
 
-/* question  u64 its number | packed: account (len, bytes) | stream (len, bytes)
+/* question  u64 its number | packed: account (len, bytes) | stream (len, bytes) |
+ *           1 if it is for findings; earlier releases neither send nor read that
  * answer    u64 number | the reason as text; nothing: all is settled */
 
 /* ---- a server that is asked ---- */
@@ -18,6 +20,7 @@
 typedef struct Examination {
     RemoteAsk deadline; /* of read */
     JournalRead read;
+    Mail shared; /* this server has sent its summary */
     Round round;
     Health health;
     uint64_t number;
@@ -31,12 +34,12 @@ static void examination_free(Examination *exam) {
     mem_free(exam);
 }
 
-static void write_reason(Buf *out, const JetStream *js, const Health *health) {
+void settled_check_write_reason(Buf *out, Slice server, const Health *health, Status journal) {
     const UnhealthyStream *first = &health->streams[0];
 
-    if (health_is_good(health) && journal_health(js->journal) == OK)
+    if (health_is_good(health) && journal == OK)
         return;
-    buf_printf(out, "%.*s reports: ", SLICE_ARG(js->options->server_name));
+    buf_printf(out, "%.*s reports: ", SLICE_ARG(server));
     if (health->meta_trouble)
         buf_printf(out, "%s", health->meta_trouble);
     else if (health->stream_count)
@@ -52,7 +55,8 @@ static void send_answer(Round *round) {
     Buf answer = {0};
 
     buf_append_bytes(&answer, &exam->number, sizeof exam->number);
-    write_reason(&answer, js, &exam->health);
+    settled_check_write_reason(&answer, js->options->server_name, &exam->health,
+                               journal_health(js->journal));
     if (exam->asker.len)
         js->remote_ops->tell(js->remote_ops->cookie, buf_slice(&exam->asker), CATALOG_ANSWER,
                              buf_slice(&answer));
@@ -72,15 +76,22 @@ static void on_confirmed(JournalRead *read) {
     remote_ask_on_answer(deadline->catalog, LIT(""), deadline->id, (Slice){0});
 }
 
+static void on_shared(Worker *here, Mail *mail) {
+    round_begin_visits(&CONTAINER_OF(mail, Examination, shared)->round, here, visit, send_answer);
+}
+
 static void on_wait_ended(RemoteAsk *deadline) {
     Examination *exam = CONTAINER_OF(deadline, Examination, deadline);
-    Worker *home = deadline->catalog->js->home;
+    const Catalog *catalog = deadline->catalog;
+    OwnReport *report = catalog->cluster ? catalog->cluster->own_report : NULL;
 
     list_remove(&exam->read.link);
     if (deadline->waiting) /* the asker has given up too */
         examination_free(exam);
+    else if (exam->health.scope == HEALTH_BUSY && report)
+        own_report_share(report, &exam->shared);
     else
-        round_begin_visits(&exam->round, home, visit, send_answer);
+        on_shared(catalog->js->home, &exam->shared);
 }
 
 void settled_check_on_question(Catalog *catalog, Slice server, Slice question) {
@@ -89,6 +100,7 @@ void settled_check_on_question(Catalog *catalog, Slice server, Slice question) {
     Examination *exam = mem_alloc(sizeof *exam);
     *exam = (Examination){.deadline.end = on_wait_ended,
                           .read.ready = on_confirmed,
+                          .shared.arrive = on_shared,
                           .health.scope = HEALTH_SETTLED,
                           .number = bytes_get_u64(question.ptr)};
     buf_append(&exam->asker, server);
@@ -99,6 +111,9 @@ void settled_check_on_question(Catalog *catalog, Slice server, Slice question) {
         examination_free(exam);
         return;
     }
+    uint64_t is_for_findings;
+    if (packed_read_u64(&filter, &is_for_findings) && is_for_findings)
+        exam->health.scope = HEALTH_BUSY;
     link_init(&exam->read.link);
     remote_ask_add(&exam->deadline, NULL);
     (void)remote_ask_await(&exam->deadline, catalog, REMOTE_ASK_WAIT_NS);
@@ -165,6 +180,8 @@ static void ask_members(Catalog *catalog, SettledCheck *check) {
     bytes_append_u64(&body, number);
     packed_write_slice(&body, check->account);
     packed_write_slice(&body, check->stream);
+    if (check->is_for_findings)
+        packed_write_u64(&body, 1);
     for (size_t i = 0; i < poll->ask.servers.len; i++) {
         const RemoteServer *server = poll->ask.servers.at[i];
         if (!server)

@@ -8,12 +8,15 @@
  * relies on their summaries, which are up to a second old. */
 #pragma once
 
-#include "jetstream/call/jetstream_root.h"
+#include "jetstream/catalog/health/health.h"
 
-/* Zero it and set the first three. */
+/* Zero it and set the first four. */
 typedef struct SettledCheck SettledCheck;
 struct SettledCheck {
-    Slice account, stream;             /* borrowed; empty: all */
+    Slice account, stream; /* borrowed; empty: all */
+    /* With HEALTH_BUSY in place of HEALTH_SETTLED. Each server sends a new summary before its
+     * answer, and the caller must look for faults in a diagnosis that it takes afterwards. */
+    bool is_for_findings;
     void (*done)(SettledCheck *check); /* on home */
     Buf reason;                        /* empty: all is settled. The caller frees it */
 
@@ -24,6 +27,9 @@ struct SettledCheck {
 /* On any worker. Takes a few round trips, and REMOTE_ASK_WAIT_NS if a server is silent. Outside of
  * clusters all is settled. */
 void settled_check_start(SettledCheck *check, Worker *home);
+
+/* What a server with that health answers. */
+void settled_check_write_reason(Buf *out, Slice server, const Health *health, Status journal);
 
 /* CATALOG_ASK_SETTLED */
 void settled_check_on_question(Catalog *catalog, Slice server, Slice question);

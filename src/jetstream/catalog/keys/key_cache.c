@@ -21,6 +21,7 @@ struct KeyCache {
     Map64 first_missed;  /* of a lost member's replica: when the first key was created without it */
     List short_waits;    /* Wait; for the read in flight, or SHORT_WAIT_NS */
     Timer short_timer;
+    Map uses;           /* id -> KeyUse, owned */
     List confirmations; /* Wait; the mark is when it began */
     Timer timer;        /* for the first of them */
     List watchers;      /* Wait */
@@ -36,6 +37,11 @@ typedef struct CatalogRead {
     JournalRead read;
     uint64_t repeat_ns;
 } CatalogRead;
+
+typedef struct KeyUse {
+    int64_t last_ns;
+    char id[STORED_KEY_ID_LEN];
+} KeyUse;
 
 typedef struct ChangeMail {
     Mail mail;
@@ -92,6 +98,7 @@ void key_cache_free(KeyCache *cache) {
     }
     timer_cancel(cache->js->home, &cache->timer);
     key_table_done(&cache->table);
+    map_done_with_values(&cache->uses);
     map64_done(&cache->heard_servers);
     map64_done(&cache->first_missed);
     mem_free(cache);
@@ -99,6 +106,32 @@ void key_cache_free(KeyCache *cache) {
 
 const StoredKey *key_cache_find(const KeyCache *cache, Slice id) {
     return map_get(&cache->table.by_id, id);
+}
+
+void key_cache_note_use(KeyCache *cache, const StoredKey *key) {
+    if (!key->expires_ns || key->id.len != STORED_KEY_ID_LEN)
+        return;
+    KeyUse *use = map_get(&cache->uses, key->id);
+    if (!use) {
+        use = mem_alloc(sizeof *use);
+        (void)bytes_put(use->id, key->id);
+        (void)map_put(&cache->uses, slice_from(use->id, sizeof use->id), use);
+    }
+    use->last_ns = jetstream_now_ns(cache->js);
+}
+
+void key_cache_each_used(const KeyCache *cache,
+                         void (*each)(void *cookie, const StoredKey *key, int64_t used_ns,
+                                      int64_t now_ns),
+                         void *cookie) {
+    Slice id;
+    void *use;
+
+    for (size_t at = 0; map_next(&cache->uses, &at, &id, &use);) {
+        const StoredKey *key = key_cache_find(cache, id);
+        if (key)
+            each(cookie, key, ((const KeyUse *)use)->last_ns, jetstream_now_ns(cache->js));
+    }
 }
 
 static bool renew_lease(KeyCache *cache) {
@@ -123,6 +156,7 @@ KeyState key_cache_check(KeyCache *cache, Slice id, uint64_t since_ns) {
     if (!renew_lease(cache) && !(cache->js->options->keys_without_quorum &&
                                  clock_mono_ns() >= cache->reading_ns + SHORT_WAIT_NS))
         return KEY_STATE_UNCONFIRMED;
+    key_cache_note_use(cache, key);
     return stored_key_is_expired(key, jetstream_now_ns(cache->js)) ? KEY_STATE_EXPIRED
                                                                    : KEY_STATE_VALID;
 }
@@ -243,10 +277,13 @@ static void on_change(Worker *here, Mail *mail) {
     KeyCache *cache = here->jetstream ? here->jetstream->keys : NULL;
 
     if (cache) {
-        if (change->key)
+        const Slice id = slice_from(change->id, sizeof change->id);
+        if (change->key) {
             key_table_put(&cache->table, change->key);
-        else
-            key_table_remove(&cache->table, slice_from(change->id, sizeof change->id));
+        } else {
+            key_table_remove(&cache->table, id);
+            mem_free(map_remove(&cache->uses, id));
+        }
         waits_end(&cache->watchers, WAIT_READY);
     }
     stored_key_unref(change->key);

@@ -41,6 +41,14 @@ bool key_cache_keeps_connections(KeyCache *cache);
 /* Ends wait when any key is changed or removed. */
 void key_cache_watch(KeyCache *cache, Wait *wait);
 
+/* A connection is open with that key. key_cache_check notes a use too. */
+void key_cache_note_use(KeyCache *cache, const StoredKey *key);
+/* The keys with an expiry that were used on this worker since the start. Times are wall times. */
+void key_cache_each_used(const KeyCache *cache,
+                         void (*each)(void *cookie, const StoredKey *key, int64_t used_ns,
+                                      int64_t now_ns),
+                         void *cookie);
+
 /* ---- for the catalog, with the cache of its worker ---- */
 
 /* Changes the copies of all workers. key NULL: the id is removed. */

@@ -8,6 +8,7 @@
 #include "jetstream/catalog/failover/replica_survey.h"
 #include "jetstream/catalog/health/archive_watch.h"
 #include "jetstream/catalog/health/leader_advisory.h"
+#include "jetstream/catalog/health/own_report.h"
 #include "jetstream/catalog/health/server_summary.h"
 #include "jetstream/catalog/health/settled_check.h"
 #include "jetstream/catalog/keys/key_cache.h"
@@ -45,7 +46,8 @@ static void on_timer(Timer *timer) {
         promise_check_founders(cluster);
         catalog_share_usage(cluster->catalog);
         stream_sizes_tick(cluster->catalog, &cluster->sizes);
-        server_summary_share(cluster->catalog);
+        own_report_tick(cluster->own_report);
+        server_summary_share(cluster->catalog, NULL);
         diagnosis_log_tick(cluster->catalog);
         restore_points_tick(cluster->restore_points);
         restore_report_tick(cluster->catalog);
@@ -196,6 +198,7 @@ void catalog_join_cluster(Catalog *catalog) {
     for (unsigned i = 0; i < home->count && journal_is_restoring(home->journal); i++)
         home->all[i]->jetstream->restored_ns = clock_wall_ns();
     cluster->archives = archive_watch_new(catalog->js);
+    cluster->own_report = own_report_new(catalog);
     membership_start(catalog);
     start_wait_new(catalog);
     reconciler_start(catalog);
@@ -218,6 +221,7 @@ void catalog_leave_cluster(Catalog *catalog) {
     start_wait_free(catalog);
     membership_stop(catalog);
     archive_watch_free(cluster->archives);
+    own_report_free(cluster->own_report);
     server_summaries_done(catalog);
     for (size_t i = 0; i < cluster->count; i++)
         neighbour_done(&cluster->all[i]);

@@ -29,6 +29,7 @@ struct CatalogCluster {
     struct ClusterHistory *history;
     struct MembershipWait *membership_wait;
     struct ArchiveWatch *archives;
+    struct OwnReport *own_report;
     Timer timer;
     Neighbour all[NEIGHBOURS_MAX];
     size_t count;

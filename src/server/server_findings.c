@@ -1,0 +1,61 @@
+/* The findings about what the main worker owns: links, certificates, backups and declared buckets.
+ */
+#include "cluster/duplicate_name.h"
+#include "io/disk.h"
+#include "server/backup/backup_status.h"
+#include "server/server_private.h"
+#include "server/system/loginz.h"
+
+static void check_readiness(OwnCheck *check, const Server *server) {
+    const MonitorFacts *facts = &server->monitor;
+    Buf text = {0};
+
+    if (facts->is_lame_duck)
+        own_check_add(check, FINDING_NOT_READY, LIT("the server is in lame duck mode"),
+                      LIT("It stops when its clients have left. Then start it again."));
+    if (monitor_is_recovering(facts)) {
+        buf_append_lit(&text, "JetStream is recovering: ");
+        journal_progress_write(facts->recovery, &text);
+        own_check_add(check, FINDING_NOT_READY, buf_slice(&text),
+                      LIT("Wait until the server has read its store."));
+    }
+    if (facts->awaits_buckets)
+        own_check_add(check, FINDING_NOT_READY, LIT("the declared buckets are not created yet"),
+                      LIT("Wait for them. If they do not come, the server's log says why."));
+    if (facts->bucket_warning.len)
+        own_check_add(check, FINDING_DECLARED_BUCKET, facts->bucket_warning,
+                      LIT("Make the bucket and its declaration agree, or remove the declaration. "
+                          "Then reload the server."));
+    buf_done(&text);
+}
+
+static void check_links(OwnCheck *check, const Cluster *main) {
+    Buf text = {0};
+
+    cluster_write_missing_links(main, &text);
+    if (text.len)
+        own_check_add(check, FINDING_MISSING_LINK, buf_slice(&text),
+                      LIT("Repair that link. The logs of both servers have its errors."));
+    buf_clear(&text);
+    duplicate_name_write_warning(main, &text);
+    if (text.len)
+        own_check_add(check, FINDING_DUPLICATE_NAME, buf_slice(&text),
+                      LIT("Stop that server, or give it a server_name of its own."));
+    buf_done(&text);
+}
+
+void server_check_self(void *cookie, OwnCheck *check) {
+    const Server *server = cookie;
+    const MonitorFacts *facts = &server->monitor;
+
+    check->server = facts->server_name;
+    check->facts.logins = loginz_sums(server->options);
+    check_readiness(check, server);
+    check_links(check, server->main->cluster);
+    certificates_add_findings(server->options, check);
+    if (!facts->jetstream || monitor_is_recovering(facts) || !server->store)
+        return;
+    backup_status_add_findings(server->varz.backup, check);
+    if (disk_free_bytes(server->store_dir, &check->volume_free, &check->facts.use.disk_size) != OK)
+        check->facts.use.disk_size = 0;
+}
