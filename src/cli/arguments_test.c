@@ -100,6 +100,10 @@ static bool is_unique(const char *flags, Slice prefix) {
     return count == 1;
 }
 
+static bool is_status_c(const char *line, Slice spelling) {
+    return strcmp(line, "status") == 0 && slice_equal(spelling, LIT("c"));
+}
+
 static void every_released_spelling_keeps_its_meaning(void **state) {
     for (size_t i = 0; i < COUNT(RELEASED); i++) {
         Line base = parse("%s", RELEASED[i].line);
@@ -109,8 +113,9 @@ static void every_released_spelling_keeps_its_meaning(void **state) {
             flag.len -= has_value;
             (void)slice_cut(&flag, '>', &old);
             char *name = slice_to_text(flag.ptr ? flag : old);
-            do
-                expect_spelling(RELEASED[i].line, old, name, has_value);
+            do /* "status -c" takes credentials or a configuration, by the file's content */
+                expect_spelling(RELEASED[i].line, old,
+                                is_status_c(RELEASED[i].line, old) ? "config" : name, has_value);
             while (base.read.command->is_in_client && --old.len &&
                    is_unique(RELEASED[i].flags, old));
             mem_free(name);

@@ -6,6 +6,7 @@
 #include "cli/help.h"
 #include "io/process.h"
 #include "server/command/client_command.h"
+#include "server/command/clusterz_command.h"
 #include "server/command/complete_command.h"
 #include "server/command/export_command.h"
 #include "server/command/healthcheck_command.h"

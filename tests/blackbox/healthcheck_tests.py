@@ -1,11 +1,12 @@
 """holdwater healthcheck. tests/s3/containers.py runs it without arguments, as the image does."""
 
+import os
 import signal
 import subprocess
 import tempfile
 
 from certs import Certs
-from run import test
+from run import Skip, test
 from server import HANG_S, Server, free_port, until
 from wire import Wire
 
@@ -24,6 +25,30 @@ def healthcheck_finds_an_https_port_in_the_configuration(context):
             assert healthcheck(context, "-c", f"{server.dir}/server.conf") == ""
             server.stop()
             assert "connect" in healthcheck(context, "-c", f"{server.dir}/server.conf")
+
+
+ON_A_HOST = """
+ip link set lo up; mount -t tmpfs none /etc; mkdir /etc/holdwater
+"$HOLDWATER" healthcheck && exit 1
+"$HOLDWATER" -c "$1" & trap 'kill $!; wait' EXIT
+[ -z "$2" ] || cp "$1" /etc/holdwater/holdwater.conf
+until "$HOLDWATER" healthcheck -c "$1"; do kill -0 $!; sleep 0.1; done
+"$HOLDWATER" healthcheck
+"""
+
+
+@test()
+def healthcheck_without_arguments_finds_the_server_of_a_package(context):
+    apart = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-ec"]
+    if subprocess.run([*apart, "ip link set lo up"], capture_output=True).returncode:
+        raise Skip("no namespaces")
+    with tempfile.TemporaryDirectory() as folder:
+        certs = Certs(folder).make("server", names="DNS:n1.invalid")
+        for port, installed in (8222, ""), (8333, "readable"):
+            certs.write("server.conf", f"tls {{ {certs.block(more='timeout: 60')} }}\nhttps: {port}\nmonitor_auth {{ token: secret }}\n")
+            words = [*apart, ON_A_HOST, "sh", f"{folder}/server.conf", installed]
+            done = subprocess.run(words, env=os.environ | {"HOLDWATER": context.binary}, capture_output=True, text=True, timeout=HANG_S)
+            assert done.returncode == 0, done
 
 
 @test()

@@ -1,12 +1,15 @@
-"""holdwater status --wait."""
+"""holdwater status --wait, and status -c on a host."""
 
+import json
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from identity import Key, creds
+from init_cluster import InitCluster
 from rig import ACCOUNTS, ask, healthy_cluster
 from run import test
-from server import Server
+from server import Server, free_port, until
 from status_tests import LOGIN, status, until_shown
 
 
@@ -46,3 +49,39 @@ def status_does_not_wait_in_vain(context):
         ):
             code, said = status(context, "--wait", *words, NATS_URL=server.url, **login)
             assert code == wanted and text in said, said
+
+
+@test(only_ours=True)
+def status_on_a_host_needs_only_its_configuration(context):
+    with tempfile.TemporaryDirectory() as folder, InitCluster(context.binary, folder) as cluster:
+        cluster.until_healthy()
+        n1, n2, n3 = cluster
+        code, screen = status(context, "-c", str(n1.file), "--wait")
+        assert code == 0 and "as n1 sees it" in screen and "away? Yes" in screen and "no answer" not in screen, screen
+        code, said = status(context, "--server", n1.client_url)
+        assert code == 2 and "--operator-dir" in said, said
+
+        port = cluster.ports["--monitor-port"]
+        elsewhere = n2.file.with_name("elsewhere.conf")  # n1 has another key than n2's certificate
+        elsewhere.write_text(n2.file.read_text().replace(f"{n2.host}:{port}", f"{n1.host}:{port}"))
+        code, said = status(context, "-c", str(elsewhere))
+        assert code == 2 and "another certificate" in said, said
+        code, said = status(context, "--config", f"{folder}/none.conf", "--wait", "1d")
+        assert code == 2 and "none.conf" in said, said
+
+        n3.kill()
+        until(lambda: "n3 is offline" in status(context, "-c", str(n1.file))[1], "the fault")
+        code, text = status(context, "-c", str(n1.file), "--json")
+        assert code in (1, 3) and not json.loads(text)["may_take_server_away"], text
+        assert status(context, "-c", str(n3.file))[0] == 2
+
+
+@test(only_ours=True)
+def status_takes_a_single_servers_configuration_or_credentials_for_c(context):
+    with tempfile.TemporaryDirectory() as folder, Server(context.binary, f'{ACCOUNTS}http: "127.0.0.1:{free_port()}"\n') as server:
+        code, screen = status(context, "-c", f"{server.dir}/server.conf")
+        assert code in (0, 1) and "single server" in screen, screen
+        user = Key("U")
+        Path(folder, "user").write_text(creds(Key("A").user(user), user))
+        said = status(context, "-c", f"{folder}/user", "--server", server.url)
+        assert said == status(context, "--creds", f"{folder}/user", "--server", server.url), said

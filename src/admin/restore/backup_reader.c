@@ -1,37 +1,12 @@
 #include "admin/restore/backup_reader.h"
 
-#include <errno.h>
-#include <fcntl.h>
-#include <limits.h>
-#include <spawn.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/auxv.h>
 #include <sys/wait.h>
-#include <unistd.h>
+
+#include "admin/server_program.h"
 
 enum { MAGIC_BYTES = 8, VARINT_BITS = 7, VARINT_MORE = 0x80 };
-
-/* Returns 0 or an errno. */
-static int start_child(BackupReader *reader, const char *const *words) {
-    posix_spawn_file_actions_t actions;
-    char own[PATH_MAX];
-    Buf path = {0};
-    int ends[2];
-
-    if (!realpath((const char *)getauxval(AT_EXECFN), own) || pipe2(ends, O_CLOEXEC) != 0)
-        return errno;
-    buf_printf(&path, "%.*s/holdwater", (int)(strrchr(own, '/') - own), own);
-    (void)posix_spawn_file_actions_init(&actions);
-    (void)posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
-    const int error = posix_spawn(&reader->child, buf_text(&path), &actions, NULL,
-                                  (char *const *)(uintptr_t)words, environ);
-    (void)posix_spawn_file_actions_destroy(&actions);
-    (void)close(ends[1]);
-    buf_done(&path);
-    reader->input = fdopen(ends[0], "r");
-    return reader->input ? error : errno;
-}
 
 static bool read_bytes(BackupReader *reader, size_t len) {
     buf_clear(&reader->bytes);
@@ -40,7 +15,7 @@ static bool read_bytes(BackupReader *reader, size_t len) {
 }
 
 bool backup_reader_open(BackupReader *reader, const char *const *words) {
-    const int error = start_child(reader, words);
+    const int error = server_program_start(words, &reader->child, &reader->input);
     char *line = NULL;
     size_t size = 0;
 

@@ -273,14 +273,25 @@ static void add_verdict(json_t *report, const json_t *data, const json_t *findin
     json_object_set_new(report, "may_take_server_away", json_boolean(may_take_away && !is_blocked));
 }
 
+/* Takes findings, and returns report. */
+static json_t *finish_report(json_t *report, const json_t *view, json_t *findings) {
+    const json_t *viewer = json_object_get(view, "server");
+
+    add_verdict(report, json_object_get(view, "data"), findings);
+    json_object_update_new(report,
+                           json_pack("{sssssbsoso}", "asked", text_of(viewer, "name"), "now",
+                                     text_of(viewer, "time"), "clustered", cluster_of(view) != NULL,
+                                     "warnings", list_warnings(findings), "findings", findings));
+    return report;
+}
+
 json_t *status_report_take(Side *side) {
     json_auto_t *view = status_ask_for_view(side);
     if (!view)
         return NULL;
-    const json_t *viewer = json_object_get(view, "server"), *data = json_object_get(view, "data");
     json_t *report = cluster_of(view) ? json_incref(cluster_of(view)) : begin_alone(view);
     json_t *servers = json_object_get(report, "servers");
-    json_t *findings = json_incref(json_object_get(data, "findings"));
+    json_t *findings = json_incref(json_object_get(json_object_get(view, "data"), "findings"));
 
     if (!findings) {
         findings = json_array();
@@ -288,10 +299,27 @@ json_t *status_report_take(Side *side) {
     }
     ask_servers(side, view, servers);
     add_unreported(findings, servers);
-    add_verdict(report, data, findings);
-    json_object_update_new(report,
-                           json_pack("{sssssbsoso}", "asked", text_of(viewer, "name"), "now",
-                                     text_of(viewer, "time"), "clustered", cluster_of(view) != NULL,
-                                     "warnings", list_warnings(findings), "findings", findings));
-    return report;
+    return finish_report(report, view, findings);
+}
+
+json_t *status_report_of_page(const json_t *view) {
+    const json_t *data = json_object_get(view, "data");
+    json_t *report = cluster_of(view) ? json_incref(cluster_of(view)) : begin_alone(view);
+    json_t *findings = json_incref(json_object_get(data, "findings")), *server;
+    size_t i;
+
+    json_array_foreach(json_object_get(report, "servers"), i, server) {
+        if (has_text(server, "name", text_of(json_object_get(view, "server"), "name")))
+            json_object_set(server, "backup", json_object_get(data, "backup"));
+        else if (!is_offline(server) && !json_object_get(server, "use"))
+            status_add_finding(findings,
+                               json_pack("{sssssssssb}", "kind", "no_answer", "severity", "warning",
+                                         "text", "it reports no findings, so its health is unknown",
+                                         "next",
+                                         "If it has an earlier release, use --operator-dir.",
+                                         "blocks_restart", true),
+                               server);
+    }
+    json_object_set_new(report, "only_clusterz", json_true());
+    return finish_report(report, view, findings);
 }

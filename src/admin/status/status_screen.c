@@ -101,7 +101,8 @@ static void fill_row(Buf row[COLUMNS], const json_t *report, const json_t *serve
     const char *state = text_of(server, "state");
     const json_t *use = json_object_get(server, "use");
 
-    if (strcmp(state, "online") == 0 && !json_object_get(server, "health"))
+    if (strcmp(state, "online") == 0 && !json_object_get(server, "health") &&
+        !json_object_get(report, "only_clusterz"))
         state = "no answer";
     buf_printf(&row[NAME], "%s", text_of(server, "name"));
     buf_printf(&row[CLUSTER], "%s", text_of(server, "cluster"));

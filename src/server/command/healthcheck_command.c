@@ -5,32 +5,12 @@
 #include <string.h>
 
 #include "io/clock.h"
-#include "proto/url.h"
+#include "server/command/monitor_port.h"
 #include "server/config/command_line.h"
 #include "server/config/options.h"
 #include "server/http_client.h"
 
 enum { WAIT_S = 8, ANSWER_BYTES_MAX = 1024 * 1024, ARGUMENT_BYTES_MAX = 128 * 1024 };
-
-static Status write_monitor_url(const Options *options, Buf *out_url, Buf *out_error) {
-    const int64_t port = options->https_port ? options->https_port : options->http_port;
-    Slice host = options->http_host;
-
-    if (port <= 0) {
-        buf_append_lit(out_error, "the server has no fixed monitoring port: start it with -m 8222");
-        return ERR_NOT_FOUND;
-    }
-    if (host.len == 0 || slice_equal(host, LIT("0.0.0.0")))
-        host = LIT("127.0.0.1");
-    else if (slice_equal(host, LIT("::")))
-        host = LIT("::1");
-    buf_append(out_url, options->https_port ? LIT("https://") : LIT("http://"));
-    url_write_address(out_url, host, (unsigned)port);
-    if (!slice_starts_with(options->http_base_path, LIT("/")))
-        buf_append_char(out_url, '/');
-    buf_append(out_url, options->http_base_path);
-    return OK;
-}
 
 /* argv: as for a server. */
 static Status find_by_options(int argc, char **argv, Buf *out_url, Buf *out_error) {
@@ -42,7 +22,7 @@ static Status find_by_options(int argc, char **argv, Buf *out_url, Buf *out_erro
     if (status == OK)
         status = options_load(&line, NULL, out_error, &warnings, &options);
     if (status == OK)
-        status = write_monitor_url(options, out_url, out_error);
+        status = monitor_port_write_url(options, out_url, out_error);
     options_free(options);
     command_line_done(&line);
     buf_done(&warnings);
@@ -66,7 +46,8 @@ static bool is_server(const char *path) {
     return strcmp(name, "holdwater") == 0 || strcmp(name, "nats-server") == 0;
 }
 
-/* With "docker run --init", the server's command line follows that of the init program. */
+/* With "docker run --init", the server's command line follows that of the init program. out_url
+ * stays empty if that process is no server. */
 static Status find_by_first_process(Buf *out_url, Buf *out_error) {
     FILE *file = fopen("/proc/1/cmdline", "re");
     VEC(char *) words = {0};
@@ -81,9 +62,7 @@ static Status find_by_first_process(Buf *out_url, Buf *out_error) {
     for (size_t at = 0; at < text.len; at += strlen(text.ptr + at) + 1)
         if (words.len || is_server(text.ptr + at))
             vec_push(&words, text.ptr + at);
-    if (words.len == 0 || (words.len > 1 && strcmp(words.at[1], "healthcheck") == 0))
-        buf_append_lit(out_url, "http://127.0.0.1:8222");
-    else
+    if (words.len == 1 || (words.len > 1 && strcmp(words.at[1], "healthcheck") != 0))
         status = find_by_options((int)words.len, words.at, out_url, out_error);
     vec_done(&words);
     buf_done(&text);
@@ -94,11 +73,8 @@ static Status find_by_first_process(Buf *out_url, Buf *out_error) {
 static Status ask(Buf *url, Buf *out_answer, Buf *out_error) {
     TlsContext *tls = NULL;
 
-    if (!strstr(buf_text(url), "/healthz")) {
-        while (slice_ends_with(buf_slice(url), LIT("/")))
-            url->len--;
-        buf_append_lit(url, "/healthz?js-server-only=true");
-    }
+    if (!strstr(buf_text(url), "/healthz"))
+        monitor_port_add_path(url, "/healthz?js-server-only=true");
     Status status = OK;
     if (slice_starts_with(buf_slice(url), LIT("https:")))
         status =
@@ -116,6 +92,28 @@ static Status ask(Buf *url, Buf *out_answer, Buf *out_error) {
     return ERR_SYNTAX;
 }
 
+/* Not every user may read the package's configuration, and it may need the service's variables. */
+static Status ask_this_host(Buf *out_answer, Buf *out_error) {
+    char program[] = "holdwater", flag[] = "-c", file[] = "/etc/holdwater/holdwater.conf";
+    Buf url = {0}, ignored = {0};
+    const bool is_configured =
+        find_by_options(3, (char *[]){program, flag, file}, &url, &ignored) == OK;
+
+    if (!is_configured)
+        buf_append_lit(&url, "http://127.0.0.1:8222");
+    Status status = ask(&url, out_answer, out_error);
+    if (status != OK && !is_configured) {
+        buf_clear(&url);
+        buf_clear(out_answer);
+        buf_append_lit(&url, "https://127.0.0.1:8222");
+        buf_append_lit(out_error, "; ");
+        status = ask(&url, out_answer, out_error);
+    }
+    buf_done(&url);
+    buf_done(&ignored);
+    return status;
+}
+
 int healthcheck_command_run(const Arguments *arguments) {
     Buf url = {0}, answer = {0}, error = {0};
     Status status = OK;
@@ -128,7 +126,8 @@ int healthcheck_command_run(const Arguments *arguments) {
     else
         status = find_by_arguments(arguments, &url, &error);
     if (status == OK)
-        status = ask(&url, &answer, &error);
+        status = url.len || arguments->words.len ? ask(&url, &answer, &error)
+                                                 : ask_this_host(&answer, &error);
     if (status == OK)
         (void)printf("%.*s\n", SLICE_ARG(slice_trim(buf_slice(&answer))));
     else
