@@ -112,7 +112,8 @@ def stores_of_different_points_wait_for_an_operator(context):
         with n3.wire() as wire:  # a request is held for longer than a rescue takes
             assert wire.api("STREAM.NAMES")["error"]["err_code"] == 10008
         assert all("different points" in member.health()[1]["error"] for member in cluster)
-        assert "Done: " in repair(n1, "rescue --force", None)
+        said = repair(n1, "rescue --force", None)
+        assert "The newest store wins" in said and "Done: " in said, said
         until(lambda: n3.get("/jsz")["meta_cluster"].get("leader"), "the rescue")
         restore([at, at, at])
         cluster.until_healthy()

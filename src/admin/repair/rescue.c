@@ -176,6 +176,14 @@ static void print_plan(const json_t *view) {
     if (count_streams(view, is_shown))
         (void)puts("These streams continue from their newest remaining replica, or begin empty:");
     print_streams(view, is_shown, "");
+    if (!view_has_leader(view) &&
+        !(count_in_state(view, "offline") + count_in_state(view, "no_link") +
+          count_in_state(view, "other_store"))) {
+        (void)puts(
+            "All servers are there, with restored or corrupt data. The newest store wins, and\n"
+            "what only the others have is lost.");
+        return;
+    }
     if (count_streams(view, is_shown) && count_in_state(view, "offline"))
         (void)puts(
             "Those that need an offline server wait until you start it empty, or remove it.");
@@ -237,6 +245,9 @@ static RepairEnd await_streams(Repair *repair) {
     }
     (void)puts("These streams do not serve yet:");
     print_streams(repair->view, is_stopped, "remedy");
+    if (count_in_state(repair->view, "offline"))
+        (void)puts(
+            "If an offline server has lost its store, start it with an empty one, or remove it.");
     return REPAIR_INCOMPLETE;
 }
 
@@ -246,7 +257,7 @@ static RepairEnd rescue(Repair *repair) {
     if (!connect_to_best(repair) || !check_need(repair))
         return REPAIR_NOT_DONE;
     print_plan(repair->view);
-    if (!repair_confirm(repair, "give those stores up", &end))
+    if (!repair_confirm(repair, "rescue what is left", &end))
         return end;
     return request(repair) ? await_streams(repair) : REPAIR_NOT_DONE;
 }

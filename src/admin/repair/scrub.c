@@ -138,8 +138,8 @@ static RepairEnd scrub(Repair *repair) {
     RepairEnd end = REPAIR_NOT_DONE;
     Scrubs scrubs = {0};
 
-    if (admin_connect(&repair->admin, ADMIN_SYSTEM) && repair_look(repair) &&
-        choose_servers(repair, &scrubs)) {
+    if (admin_connect(&repair->admin, ADMIN_SYSTEM) && admin_check_system_user(&repair->admin) &&
+        repair_look(repair) && choose_servers(repair, &scrubs)) {
         for (size_t i = 0; i < scrubs.len; i++)
             print_safely(stdout, "%s%s", i ? ", " : "Servers that read their whole store: ",
                          buf_text(&scrubs.at[i].name));
