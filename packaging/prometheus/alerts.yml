@@ -1,143 +1,74 @@
 # Alert rules for Holdwater; list this file under rule_files in prometheus.yml.
-# They expect one scrape job for each cluster, and work with or without prefix=nats.
+# They expect one scrape job for each cluster, whose targets have the label holdwater_cluster.
 groups:
-  - name: holdwater
+  # Every server reports the findings of its whole cluster.
+  - name: holdwater-findings
     rules:
+      # A server is not_ready in each restart, so that kind waits as long as a warning.
+      - alert: HoldwaterCritical
+        expr: max by (job, holdwater_cluster, kind) (holdwater_findings{severity="critical", kind!="not_ready"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }} has the critical finding {{ $labels.kind }}"
+          description: holdwater status and the console name the cause and the next step.
+          runbook: docs/reference/monitoring.md#findings
+
+      - alert: HoldwaterServerOffline
+        expr: max by (job, holdwater_cluster, kind) (holdwater_findings{kind="server_offline"}) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "A server of {{ $labels.job }} is offline or cut off"
+          description: holdwater status names it. Start it or repair its routes, and stop no other meanwhile.
+          runbook: docs/operations/recovery.md#find-out-what-is-wrong
+
+      - alert: HoldwaterWarning
+        expr: |
+          max by (job, holdwater_cluster, kind) (
+            holdwater_findings{severity="warning", kind!="server_offline"}
+            or holdwater_findings{kind=~"not_ready|single_copy"}
+          ) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} has the finding {{ $labels.kind }}"
+          description: holdwater status and the console name the cause and the next step.
+          runbook: docs/reference/monitoring.md#findings
+
+      - alert: HoldwaterNoBackups
+        expr: max by (job, holdwater_cluster, kind) (holdwater_findings{kind="no_backups"}) > 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "A server of {{ $labels.job }} has no backup schedule, and no backup of the last two days"
+          description: Add a backup block to its configuration and reload.
+          runbook: docs/operations/backup.md#backup-and-restore
+
+  - name: holdwater-beyond-findings
+    rules:
+      # Without the label, a target is known to be Holdwater only for a day after its last answer.
       - alert: HoldwaterServerUnreachable
-        expr: up == 0 and on (job, instance) last_over_time(holdwater_build_info[1d])
+        expr: |
+          up{holdwater_cluster!=""} == 0
+          or (up == 0 and on (job, instance) last_over_time(holdwater_build_info[1d]))
         for: 2m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} does not answer Prometheus"
-          description: Start the server, or check its monitoring port.
-          runbook: docs/operations/recovery.md
+          description: Start the server, or check its monitoring port, the token and the CA.
+          runbook: docs/operations/monitoring.md#alerts
 
-      - alert: HoldwaterServerOffline
-        expr: max by (job, peer) (holdwater_cluster_peer_offline) == 1
-        for: 2m
+      - alert: HoldwaterFindingsMissing
+        expr: holdwater_build_info unless on (job, instance) holdwater_findings
+        for: 1h
         labels: { severity: warning }
         annotations:
-          summary: "Server {{ $labels.peer }} is offline or cut off"
-          description: Start it or repair its routes. Stop no other server meanwhile.
-          runbook: docs/operations/recovery.md
+          summary: "{{ $labels.instance }} reports no findings, so most of its faults raise no alert"
+          description: Upgrade it, or use the rules of its release.
+          runbook: docs/operations/cluster.md#restarts-and-upgrades
 
-      - alert: HoldwaterBackupFailing
-        expr: holdwater_backup_failed == 1
-        for: 10m
-        labels: { severity: warning }
-        annotations:
-          summary: "Backups of {{ $labels.instance }} fail"
-          description: The log and /jsz of that server say why.
-          runbook: docs/operations/backup.md
-
-      - alert: HoldwaterBackupOverdue
-        expr: holdwater_backup_overdue == 1
-        for: 5m
-        labels: { severity: critical }
-        annotations:
-          summary: "{{ $labels.instance }} has completed no backup for two intervals"
-          description: Check that its target is reachable, has room and is fast enough.
-          runbook: docs/operations/backup.md
-
-      - alert: HoldwaterNoBackups
-        expr: holdwater_backup_interval_seconds == 0 and time() - holdwater_backup_last_success_timestamp_seconds > 2 * 86400
-        for: 60m
-        labels: { severity: warning }
-        annotations:
-          summary: "{{ $labels.instance }} has no backup schedule, and no backup of the last two days"
-          description: Add a backup block to its configuration and reload.
-          runbook: docs/operations/backup.md
-
-      - alert: HoldwaterRegionUnreachable
-        expr: max by (job, peer_cluster) (holdwater_gateway_connected_servers) == 0 or max by (job, peer_cluster) (holdwater_region_servers_online == 0)
-        for: 1m
-        labels: { severity: critical }
-        annotations:
-          summary: "Cluster {{ $labels.peer_cluster }} cannot be reached from another cluster"
-          description: Repair the network. If it is only cut off, it still serves its streams.
-          runbook: docs/operations/regions.md
-
-      - alert: HoldwaterMissingLink
-        expr: holdwater_missing_links > 0
-        for: 1m
-        labels: { severity: critical }
-        annotations:
-          summary: "{{ $labels.instance }} has no link to a server that others reach"
-          description: Messages between them are lost. Its /healthz names the server and the error.
-          runbook: docs/operations/monitoring.md#missing-links
-
-      - alert: HoldwaterNoMetaLeader
-        expr: holdwater_cluster_has_meta_leader == 0
-        for: 1m
-        labels: { severity: critical }
-        annotations:
-          summary: "{{ $labels.instance }} has no meta leader"
-          description: /healthz of that server names the servers that it waits for.
-          runbook: docs/operations/recovery.md
-
-      - alert: HoldwaterStreamOffline
-        expr: max by (job, account, stream_name) (holdwater_cluster_stream_degraded{state="offline"})
-        for: 1m
-        labels: { severity: critical }
-        annotations:
-          summary: "Stream {{ $labels.stream_name }} of account {{ $labels.account }} is offline"
-          description: /clusterz on any server names the cause and the next step.
-          runbook: docs/operations/recovery.md
-
-      - alert: HoldwaterStreamWithoutQuorum
-        expr: max by (job, account, stream_name) (holdwater_cluster_stream_degraded{state="no_quorum"})
-        for: 1m
-        labels: { severity: critical }
-        annotations:
-          summary: "Stream {{ $labels.stream_name }} of account {{ $labels.account }} has no quorum"
-          description: /clusterz on any server names the cause and the next step.
-          runbook: docs/operations/recovery.md
-
-      - alert: HoldwaterStreamsHeld
-        expr: max by (job) (holdwater_cluster_streams_held) > 0
-        for: 1m
-        labels: { severity: critical }
-        annotations:
-          summary: "{{ $value }} streams wait for a transaction and take no writes"
-          description: /clusterz on any server names the cause and the next step.
-          runbook: docs/operations/recovery.md
-
-      - alert: HoldwaterStreamsUnderReplicated
-        expr: sum by (job) (holdwater_cluster_streams_under_replicated) > 0
-        for: 10m
-        labels: { severity: warning }
-        annotations:
-          summary: "{{ $value }} streams are under-replicated"
-          description: /clusterz on any server names the cause and the next step.
-          runbook: docs/operations/recovery.md
-
-      - alert: HoldwaterReadReplicasBehind
-        expr: sum by (job) (holdwater_read_replicas_not_current) > 0
-        for: 10m
-        labels: { severity: warning }
-        annotations:
-          summary: "{{ $value }} read replicas are missing, offline or behind"
-          description: Stream info and the lag metric name them. Check their region's link and disks.
-          runbook: docs/operations/read-replicas.md
-
-      - alert: HoldwaterStreamsWithOneCopy
-        expr: max by (job) (holdwater_cluster_streams_single_copy) > 0
-        for: 10m
-        labels: { severity: warning }
-        annotations:
-          summary: "{{ $value }} streams have only one replica"
-          description: /clusterz names them. Run holdwater replicate, and set min_replicas.
-          runbook: docs/operations/cluster.md
-
-      - alert: HoldwaterStreamFull
-        expr: max by (job, account, stream_name) (holdwater_stream_fill_ratio) > 0.9
-        for: 2m
-        labels: { severity: warning }
-        annotations:
-          summary: "Stream {{ $labels.stream_name }} of account {{ $labels.account }} is over 90% full"
-          description: It refuses writes at its limit. Raise max_bytes or max_msgs, or remove data.
-          runbook: docs/operations/recovery.md
-
+      # A finding is a state. Refused writes can come and go between two scrapes.
       - alert: HoldwaterWritesFailing
         expr: increase(nats_jetstream_server_store_failed_writes[5m]) > 0
         for: 1m
@@ -145,102 +76,37 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses writes"
           description: A stream, account or disk is full or has failed. See failed_writes in /streamz.
-          runbook: docs/operations/recovery.md
+          runbook: docs/operations/recovery.md#full-disk
 
+      # Only Prometheus has the past from which to tell.
       - alert: HoldwaterDiskFilling
         expr: |
-          holdwater_disk_free_bytes / holdwater_disk_size_bytes < 0.1
-          or (holdwater_disk_free_bytes / holdwater_disk_size_bytes < 0.4
-              and predict_linear(holdwater_disk_free_bytes[1h], 6 * 3600) < 0)
+          holdwater_disk_free_bytes / holdwater_disk_size_bytes < 0.4
+          and predict_linear(holdwater_disk_free_bytes[1h], 6 * 3600) < 0
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "The disk of {{ $labels.instance }} is over 90% full, or will be full in six hours"
+          summary: "The disk of {{ $labels.instance }} will be full in six hours"
           description: Enlarge the volume, or remove data.
-          runbook: docs/operations/recovery.md
+          runbook: docs/operations/recovery.md#full-disk
 
-      - alert: HoldwaterServerUnhealthy
+      # The findings of these two cover only the members of a clustered JetStream.
+      - alert: HoldwaterRegionUnreachable
         expr: |
-          {__name__=~"(gnatsd|nats)_healthz_status"} == 1
-          and on (job, instance) holdwater_build_info
-        for: 10m
-        labels: { severity: warning }
-        annotations:
-          summary: "{{ $labels.instance }} fails its health check"
-          description: /healthz?details=true of that server says why.
-          runbook: docs/operations/recovery.md
-
-      - alert: HoldwaterDiskFull
-        expr: holdwater_log_full == 1
+          max by (job, holdwater_cluster, peer_cluster) (holdwater_gateway_connected_servers) == 0
+          unless on (job) holdwater_findings{kind="region_unreachable"} > 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "The disk of {{ $labels.instance }} is full"
-          description: Enlarge the volume, or purge or delete a stream.
-          runbook: docs/operations/recovery.md
-
-      - alert: HoldwaterMemoryFull
-        expr: holdwater_memory_full == 1
-        for: 1m
-        labels: { severity: critical }
-        annotations:
-          summary: "The memory of {{ $labels.instance }} is full"
-          description: Give the server more memory, or delete data.
-          runbook: docs/operations/recovery.md#full-memory
-
-      - alert: HoldwaterDiskFailed
-        expr: holdwater_log_failed == 1
-        for: 1m
-        labels: { severity: critical }
-        annotations:
-          summary: "The disk of {{ $labels.instance }} fails"
-          description: The log of that server has the error. Repair or replace the disk.
-          runbook: docs/operations/recovery.md
-
-      - alert: HoldwaterStorageNearLimit
-        expr: |
-          {__name__=~"(gnatsd|nats)_varz_jetstream_stats_storage"}
-          / {__name__=~"(gnatsd|nats)_varz_jetstream_config_max_storage"} > 0.9
-          and on (job, instance) holdwater_build_info
-        for: 10m
-        labels: { severity: warning }
-        annotations:
-          summary: "{{ $labels.instance }} uses over 90% of max_file_store"
-          description: Raise the limit with the volume, or remove data.
-          runbook: docs/operations/recovery.md
-
-      - alert: HoldwaterCorruptData
-        expr: holdwater_scrub_damaged_bytes > 0
-        for: 10m
-        labels: { severity: warning }
-        annotations:
-          summary: "{{ $labels.instance }} has corrupt data on its disk"
-          description: See /scrubz and the log of that server, and check the disk.
-          runbook: docs/operations/recovery.md
-
-      - alert: HoldwaterClockSkew
-        expr: abs(holdwater_cluster_clock_skew_seconds) > 1
-        for: 10m
-        labels: { severity: warning }
-        annotations:
-          summary: "The clock of {{ $labels.instance }} differs from the others"
-          description: Check the time service of that host.
-          runbook: docs/operations/recovery.md
-
-      - alert: HoldwaterCertificateExpires
-        expr: holdwater_certificate_not_after_seconds - time() < 7 * 86400
-        for: 10m
-        labels: { severity: warning }
-        annotations:
-          summary: "Certificate {{ $labels.file }} of {{ $labels.instance }} expires within a week"
-          description: Renew it and reload the server.
-          runbook: docs/operations/production.md#renew-the-certificates
+          summary: "Cluster {{ $labels.peer_cluster }} cannot be reached from another cluster"
+          description: Repair the network, or start its servers.
+          runbook: docs/operations/regions.md#a-region-is-lost
 
       - alert: HoldwaterMixedBuilds
         expr: count by (job) (count by (job, release, build) (holdwater_build_info)) > 1
-        for: 120m
+        for: 2h
         labels: { severity: warning }
         annotations:
           summary: "The servers run different builds"
-          description: Finish the upgrade. /clusterz shows the build of each server.
-          runbook: docs/operations/recovery.md
+          description: Finish the upgrade. holdwater status shows the build of each server.
+          runbook: docs/operations/cluster.md#restarts-and-upgrades

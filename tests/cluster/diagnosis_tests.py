@@ -4,11 +4,9 @@ import re
 import shlex
 import shutil
 import signal
-import tempfile
 import urllib.request
 from pathlib import Path
 
-from certs import Certs
 from monitor_tests import gauges, make_stream
 from regions import SuperCluster
 from replicas import as_operator, lead_catalog_from, lead_from
@@ -150,23 +148,19 @@ def streams_are_degraded_also_while_all_servers_are_online(context):
 @test(only_ours=True)
 def the_alert_rules_ask_for_metrics_and_labels_that_exist(context):
     rules = (Path(__file__).parents[2] / "packaging/prometheus/alerts.yml").read_text()
-    names = set(re.findall(r"holdwater_\w+|\(gnatsd\|nats\)_\w+", rules))
-    labels = set(re.findall(r"\$labels\.(\w+)", rules)) - {"instance"}  # which Prometheus adds
-    states = set(re.findall(r'state="\w+"', rules))
-    assert names and labels and states
+    rules = re.sub(r"#.*", "", rules)
+    of_job = {"job", "instance", "holdwater_cluster"}  # which Prometheus adds
+    names = set(re.findall(r"\b(?:holdwater|nats)_\w+", rules)) - of_job
+    labels = set(re.findall(r"\$labels\.(\w+)", rules)) - of_job
+    values = {f'{label}="{value}"' for label, choice in re.findall(r'(kind|severity)(?:=|!=|=~)"(.*?)"', rules) for value in choice.split("|")}
+    assert names and labels and values
     with SuperCluster(context, {"east": 1, "west": 1}, jetstream=True) as regions:
-        of_regions = "".join(re.findall(r"^holdwater_(?:region|gateway)_.*\n", metrics(regions["east"][0]), re.M))
-    with tempfile.TemporaryDirectory() as folder:
-        tls = f"tls {{ {Certs(folder).make('server').block()} }}"
-        with healthy_cluster(context.binary, block=tls) as cluster, cluster["n1"].wire() as wire:
-            n1, n2, n3 = cluster
-            make_stream(wire), make_stream(wire, "Z", **ON_N3)
-            n2.kill(), n3.kill()
-            until(lambda: all(state in metrics(n1) for state in states), lambda: view(n1))
-            for page in (metrics(n1), metrics(n1, "?prefix=nats")):
-                series = {name: re.search(rf"^{name}{{.*", page + of_regions, re.M) for name in names}
-                assert all(series.values()), series
-                assert labels <= set(re.findall(r'(\w+)="', "".join(each[0] for each in series.values())))
+        for query in "", "?prefix=nats":
+            page = metrics(regions["east"][0], query)
+            series = {name: "".join(re.findall(rf"^{name}{{.*", page, re.M)) for name in names}
+            assert all(series.values()), [name for name in names if not series[name]]
+            assert labels <= set(re.findall(r'(\w+)="', "".join(series.values())))
+            assert not [value for value in values if value not in series["holdwater_findings"]]
 
 
 @test(only_ours=True)
