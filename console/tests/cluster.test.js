@@ -17,6 +17,7 @@ export default {
     const [n0, n1, n2] = await filledCluster(serve);
     const user = await browse(n0.url);
     const banner = user.the("region", "Cluster health");
+    const health = user.the("region", "Health");
     await user.visit("buckets");
     await user.seesColumn("Key-value", ["3", "1"], 8);
     await user.seesColumn("Key-value", /^n\d\|n2$/, 9);
@@ -28,20 +29,23 @@ export default {
     await user.sees(/^Healthy$/);
 
     await n2.kill();
-    await user.reads(banner, /^Outage.*n2 is offline.*2 of 3 online/);
+    await user.reads(health, /^Outage.*critical1 stream offline.*KV_one.*warningn2 is offline/);
     assert.equal(await user.page.locator(".notice.good").count(), 0);
     await user.follow("Key-value");
+    await user.reads(banner, /^Outage.*1 stream offline.*Start or reconnect n2/);
     await user.seesColumn("Key-value", /^one +offline: n2\|all +under-replicated: n2$/);
     await user.seesColumn("Key-value", ["–", "2"], 2);
     await user.seesNo("never");
     await user.visit("buckets", { name: "one" });
     await user.reads(user.the("region", "Stream health"), /offline: n2.*Start or reconnect n2/);
-    await user.follow("Show the cluster");
+    await user.follow("Show all findings");
+    await user.reads(health, /^Outage/);
+    await user.follow("Cluster");
     await user.seesColumn("Degraded streams", /^offline.*reconnect n2.*KV_one.*\|.*KV_all/);
     await user.seesColumn("Servers", ["online", "online", "offline"], 2);
 
     await n1.kill();
-    await user.reads(banner, /no majority: n1 and n2 are offline.*holdwater rescue/);
+    await user.reads(health, /no majority: n1 and n2 are offline.*holdwater rescue/);
     await user.follow("Overview");
     await user.seesColumn("Servers", ["no leader", "offline", "offline"], 3);
     await user.follow("Key-value");
@@ -77,16 +81,31 @@ export default {
   async "a bucket with one copy is named until it is gone"({ serve, browse }) {
     const [n0] = await filledCluster(serve);
     const user = await browse(n0.url);
-    const notice = user.the("region", "Streams with one copy");
+    const health = user.the("region", "Health");
     await user.visit("overview");
-    await user.reads(notice, /^1 stream with.*KV_one.*holdwater replicate/);
+    await user.reads(health, /^Healthy.*info1 stream with one copy.*KV_one.*holdwater replicate/);
     await user.follow("Cluster");
     await user.seesColumn("Servers", ["online", "online", "online"], 2);
-    await user.reads(notice, /KV_one/);
-    await user.seesNo("all streams have their replicas");
+    await user.reads(health, /KV_one/);
     await (await n0.kvm.open("one")).destroy();
-    await user.sees("all streams have their replicas");
-    assert.equal(await notice.count(), 0);
+    await user.reads(health, /^Healthy(?!.*KV_one)/);
+  },
+
+  async "the console shows what another server has found, until that is mended"({ serve, browse }) {
+    const [n0, , n2] = await serveCluster(serve);
+    const { conf } = n2;
+    const user = await browse(n0.url);
+    const health = user.the("region", "Health");
+    await user.visit("overview");
+    await user.reads(health, /^Healthy/);
+    n2.reload(`${conf}\nbackup { to: "/dev/null/<img src=x>", every: "1s" }`);
+    await user.reads(health, /^Needs attention.*n2: the last backup failed.*<img src=x>/);
+    await user.reads(health.locator("code"), /holdwater backup --cluster/);
+    await user.follow("Streams");
+    await user.reads(user.the("region", "Cluster health"), /^Needs attentionn2: .*backup/);
+    n2.reload(`${conf}\nbackup { to: "${n2.dir}/backups", every: "1s" }`);
+    await user.follow("Show all findings");
+    await user.reads(health, /^Healthy/);
   },
 
   async "a super-cluster shows its regions, and the one that is away"({ serve, browse }) {
@@ -111,7 +130,7 @@ export default {
 
     await west.kill();
     await user.seesColumn("Regions", ["online", "online", "unreachable"], 2);
-    await user.reads(user.the("region", "Cluster health"), /Cluster west cannot be reached/);
+    await user.reads(user.the("region", "Health"), /Cluster west cannot be reached/);
   },
 
   async "a read-only page lists offline buckets, and leads on when its server dies"({
@@ -131,6 +150,7 @@ export default {
     await user.seesColumn("Servers", [hw_release, hw_release, "–"], 7);
     await user.follow("Overview");
     await n0.kill();
+    await user.reads(user.the("region", "Health"), /^Unknown/);
     await user.follow("Open another server");
     await user.seesColumn("Servers", ["no answer", "unknown", "unknown"], 2);
     assert.equal(await user.the("link", "n1").getAttribute("href"), `${n1.url}/#/cluster`);

@@ -114,6 +114,7 @@ accounts { A { jetstream: on, users: [{ user: app, password: x }] }, $SYS { user
     await user.fill("Streams", "ORDERS:rw");
     await user.fill("Publish to", "'orders.>', a,b");
     await user.fill("Subscribe to", "events.>");
+    await user.fill("Expires after", "90d");
     await user.confirm("Create");
     await user.sees("check their spelling: --bucket photos --kv flgas");
     const kept = ["--bucket photos:rw", "--stream ORDERS:rw"];
@@ -133,9 +134,11 @@ accounts { A { jetstream: on, users: [{ user: app, password: x }] }, $SYS { user
     await user.press("Edit shop");
     await user.fill("Key-value buckets", "flags:rw");
     await user.fill("Publish to", "");
+    await user.fill("Expires after", "never");
     await user.confirm("Save");
     await user.sees("cannot publish to stream ORDERS");
     await seesGrants(["--kv flags:rw", ...kept, "--sub events.>"]);
+    await user.seesColumn("Keys", ["never"], 4);
     await assert.rejects(order(second), /lacks --pub orders.new/);
     assert.deepEqual(await shownLogin(), second);
   },

@@ -49,6 +49,19 @@ export default {
     await user.reads(user.the("table", "Backups"), /dev.null.b.*failednever1 s/);
   },
 
+  async "without /clusterz the state is unknown"({ start }) {
+    const { user } = await start();
+    const health = user.the("region", "Health");
+    const refuse = (answer) => user.page.route("**/clusterz?*", (route) => route.fulfill(answer));
+    await refuse({ status: 502, body: "Bad Gateway" });
+    await user.visit("overview");
+    await user.reads(health, /^Unknown/);
+    await user.page.unrouteAll();
+    await user.reads(health, /^Healthy/);
+    await refuse({ status: 503, json: { error: "busy" } });
+    await user.reads(health, /^Unknown/);
+  },
+
   async "an S3 port that takes unsigned requests says so"({ start }) {
     const users = "authorization { users: [{ user: app, password: app }] }, no_auth_user: app";
     const { user } = await start({ conf: `${users}, s3 { port: -1 }` });

@@ -53,17 +53,29 @@ export interface ClusterServer {
 
 export interface Diagnosis extends Record<Trouble["state"], number> {
   status: "ok" | "degraded" | "outage";
-  summary?: string;
   meta_leader?: string;
   /** Absent outside a super-cluster. */
   clusters?: Region[];
   servers: ClusterServer[];
   /** The worst of them. */
   streams: DegradedStream[];
-  single_copy_count: number;
-  single_copy_streams: { account: string; stream: string }[];
-  single_copy_remedy?: string;
 }
+
+export interface Finding {
+  severity: "critical" | "warning" | "info";
+  text: string;
+  next: string;
+  servers: string[];
+}
+
+export interface Verdict {
+  status: string;
+  /** Of the whole cluster, the worst first. */
+  findings: Finding[];
+}
+
+/** None while /clusterz cannot be read: an old one could say that all is well. */
+export const verdict = new Cell<Verdict | undefined>(undefined);
 
 /** The last one seen: it stays when the server stops answering. None outside of clusters. */
 export const diagnosis = new Cell<Diagnosis | undefined>(undefined);

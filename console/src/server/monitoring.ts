@@ -1,6 +1,6 @@
 // The JSON pages of the monitoring port. They need no login.
 import type { ClusterInfo, ConsumerInfo, StreamInfo } from "@nats-io/jetstream";
-import type { Backup, Diagnosis } from "./cluster";
+import type { Backup, Diagnosis, Verdict } from "./cluster";
 
 const TIMEOUT_MS = 15_000;
 
@@ -41,12 +41,6 @@ export interface Pages {
       out_bytes: number;
     };
   };
-  healthz: {
-    status: string;
-    warning?: string;
-    error?: string;
-    errors?: { stream?: string; error: string }[];
-  };
   /** Without figures while no store is open. */
   diskz: {
     store?: {
@@ -85,7 +79,7 @@ export interface Pages {
       subscriptions_list?: string[];
     }[];
   };
-  clusterz: { cluster?: Diagnosis; backup?: Backup };
+  clusterz: Partial<Verdict> & { cluster?: Diagnosis; backup?: Backup };
   routez: { routes?: { remote_name: string; ip: string; rtt?: string }[] };
   gatewayz: {
     outbound_gateways: Record<string, { connection: { rtt?: string } }>;

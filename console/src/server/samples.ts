@@ -1,14 +1,13 @@
 // Samples the server's figures each second, in every view, so that the charts have a past.
 import { Cell } from "../lib/cell";
 import { rest } from "../lib/load";
-import { type Backup, diagnosis, roundTrips } from "./cluster";
+import { type Backup, diagnosis, roundTrips, verdict } from "./cluster";
 import { page, type Pages } from "./monitoring";
 
 const SAMPLES_MAX = 300;
 const DEGRADED_STREAMS_MAX = 200;
 
-export type Sample = Pick<Pages, "varz" | "healthz"> &
-  Pages["diskz"] & { ms: number; backup?: Backup };
+export type Sample = Pick<Pages, "varz"> & Pages["diskz"] & { ms: number; backup?: Backup };
 
 /** Oldest first, all of one run of the server: a restart resets its counters. */
 export const samples = new Cell<Sample[]>([]);
@@ -26,23 +25,24 @@ function noteGateways({ outbound_gateways, inbound_gateways }: Pages["gatewayz"]
 export async function keepSampling(): Promise<never> {
   for (;;) {
     try {
-      const [varz, healthz, { store }, { cluster, backup }, routez, gatewayz] = await Promise.all([
+      const [varz, { store }, clusterz, routez, gatewayz] = await Promise.all([
         page("varz"),
-        page("healthz", "?details=true"),
         page("diskz"),
         page("clusterz", `?limit=${DEGRADED_STREAMS_MAX}`),
         diagnosis.value && page("routez"),
         diagnosis.value?.clusters && page("gatewayz"),
       ]);
+      const { status, findings, cluster, backup } = clusterz;
+      if (!status || !findings) throw new Error("/clusterz has answered with an error.");
+      verdict.set({ status, findings });
       for (const { remote_name, ip } of routez?.routes ?? []) addresses.set(remote_name, ip);
       if (gatewayz) noteGateways(gatewayz);
       diagnosis.set(cluster);
       const kept = samples.value.filter((old) => old.varz.server_id === varz.server_id);
-      samples.set(
-        [...kept, { varz, healthz, store, backup, ms: Date.parse(varz.now) }].slice(-SAMPLES_MAX),
-      );
+      samples.set([...kept, { varz, store, backup, ms: Date.parse(varz.now) }].slice(-SAMPLES_MAX));
       isReachable.set(true);
     } catch {
+      verdict.set(undefined);
       isReachable.set(false);
     }
     await rest(1000);

@@ -82,8 +82,9 @@ export function createKey(name: string, account: string, grants: Grants, ttl: nu
 }
 
 /** Replaces all grants. With a `ttl` of 0 the key keeps its expiry. */
-export function updateKey({ access_key }: StoredKey, grants: Grants, ttl: number) {
-  return api<Outcome>("HW.S3KEY.UPDATE", { access_key, ...requestFor(grants), ttl });
+export function updateKey({ access_key }: StoredKey, grants: Grants, ttl: number | "never") {
+  const life = ttl === "never" ? { never_expires: true } : { ttl };
+  return api<Outcome>("HW.S3KEY.UPDATE", { access_key, ...requestFor(grants), ...life });
 }
 
 export function rotateKey({ access_key }: StoredKey, keep: number) {

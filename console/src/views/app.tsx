@@ -14,8 +14,8 @@ import { SessionStatus } from "./access";
 import { buckets } from "./buckets/buckets";
 import { Clients } from "./clients/clients";
 import { Cluster } from "./cluster/cluster";
-import { ClusterBanner } from "./cluster/trouble";
 import { Consumers } from "./consumers/consumers";
+import { HealthBanner } from "./health";
 import { Keys } from "./keys/keys";
 import { KindList } from "./kind-list";
 import { KindPage } from "./kind-page";
@@ -109,7 +109,7 @@ export function App() {
             trying. {isClustered && <a href={href({ view: "cluster" })}>Open another server</a>}
           </p>
         )}
-        <ClusterBanner hasLink={at.view !== "cluster"} />
+        {at.view !== "overview" && at.view !== "cluster" && <HealthBanner />}
         <View key={JSON.stringify([at.view, at.name, viewer])} at={at} />
       </main>
       <div class="corner stack tight">

@@ -6,9 +6,9 @@ import { addresses, isReachable, samples } from "../../server/samples";
 import { Badge, Card, Heading } from "../../ui/parts";
 import { Empty, Loading } from "../../ui/states";
 import { type Column, Table } from "../../ui/table";
+import { Health } from "../health";
 import { DegradedStreams } from "./degraded";
 import { Regions } from "./regions";
-import { SingleCopies } from "./single-copies";
 
 const FAULTS: Record<string, string> = {
   other_store: "store replaced",
@@ -64,19 +64,21 @@ function ServerTable({ of, own }: { of: Diagnosis; own: string }) {
 
 export function Cluster() {
   const now = useCell(diagnosis);
-  const isCurrent = useCell(isReachable);
   const varz = useCell(samples).at(-1)?.varz;
   if (!varz) return <Loading />;
-  if (!now) return <Empty icon="cluster" title="This server has no clustered JetStream" />;
+  if (!now)
+    return (
+      <>
+        <Health />
+        <Empty icon="cluster" title="This server has no clustered JetStream" />
+      </>
+    );
   return (
     <>
       <Heading title="Cluster">
         {varz.cluster.name} · as {varz.server_name} sees it
       </Heading>
-      <SingleCopies />
-      {isCurrent && now.status === "ok" && !now.single_copy_count && (
-        <p class="notice good">All servers are online, and all streams have their replicas.</p>
-      )}
+      <Health />
       <Card title="Servers">
         <ServerTable of={now} own={varz.server_name} />
       </Card>

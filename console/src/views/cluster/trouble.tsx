@@ -1,7 +1,5 @@
-// How the other views show that the cluster, or one stream, is in trouble.
-import { useCell } from "../../lib/cell";
-import { href } from "../../lib/route";
-import { diagnosis, isDown, type Trouble } from "../../server/cluster";
+// How the other views show that a stream is in trouble.
+import { isDown, type Trouble } from "../../server/cluster";
 import { Badge, Prose } from "../../ui/parts";
 
 const LABELS = {
@@ -29,27 +27,6 @@ export function TroubleNotice({ of }: { of: Trouble }) {
       <b>{labelOf(of)}</b>
       <p>
         <Explanation of={of} />
-      </p>
-    </section>
-  );
-}
-
-/** Above every view while anything is wrong. */
-export function ClusterBanner({ hasLink }: { hasLink: boolean }) {
-  const now = useCell(diagnosis);
-  if (!now || now.status === "ok") return null;
-  const isOutage = now.status === "outage";
-  return (
-    <section class={`notice ${isOutage ? "bad" : "warn"}`} aria-label="Cluster health">
-      <b>{isOutage ? "Outage" : "Degraded"}</b>
-      <p>
-        <Prose
-          text={
-            now.summary ??
-            "This server is not a member of the cluster's JetStream. The overview says why."
-          }
-        />{" "}
-        {hasLink && <a href={href({ view: "cluster" })}>Show the cluster</a>}
       </p>
     </section>
   );

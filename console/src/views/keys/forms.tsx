@@ -64,7 +64,7 @@ function GrantFields({ of }: { of?: StoredKey }) {
             <input name={kind} defaultValue={of && grantsOf(of, kind).join(" ")} />
           </Field>
         ))}
-        <Field label="Expires after" hint="Such as 12h or 30d">
+        <Field label="Expires after" hint={of ? "Such as 12h, 30d or never" : "Such as 12h or 30d"}>
           <input name="expires" placeholder={of ? "Unchanged" : "Never"} />
         </Field>
       </div>
@@ -95,7 +95,9 @@ export function Create({ onDone }: Reporting) {
 
 export function Edit({ of, onDone }: OfKey) {
   async function submit(fields: Fields) {
-    onDone(await updateKey(of, readGrants(fields, of), readLife(fields.expires)));
+    const life =
+      fields.expires?.trim().toLowerCase() === "never" ? "never" : readLife(fields.expires);
+    onDone(await updateKey(of, readGrants(fields, of), life));
     return `Saved ${of.name}.`;
   }
   return (

@@ -8,10 +8,10 @@ import { Table } from "../../ui/table";
 
 function stateOf(backup?: Backup) {
   if (!backup) return <Badge>unknown</Badge>;
-  if (!backup.target) return <Badge tone="warn">not configured</Badge>;
+  if (!backup.target) return <Badge>not configured</Badge>;
   if (backup.last_error) return <Badge tone="bad">failed</Badge>;
   if (backup.overdue) return <Badge tone="bad">overdue</Badge>;
-  if (!backup.scheduled) return <Badge tone="warn">no schedule</Badge>;
+  if (!backup.scheduled) return <Badge>no schedule</Badge>;
   if (backup.last_success) return <Badge tone="good">ok</Badge>;
   return <Badge>{backup.running ? "running" : "waiting"}</Badge>;
 }

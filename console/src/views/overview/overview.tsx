@@ -4,10 +4,10 @@ import { count, plural, size } from "../../lib/format";
 import { useLoad } from "../../lib/load";
 import { diagnosis } from "../../server/cluster";
 import { page } from "../../server/monitoring";
-import { isReachable, type Sample, samples } from "../../server/samples";
+import { type Sample, samples } from "../../server/samples";
 import { Card, Facts, Heading, Meter } from "../../ui/parts";
 import { Await, Loading } from "../../ui/states";
-import { SingleCopies } from "../cluster/single-copies";
+import { Health } from "../health";
 import { Servers } from "../servers";
 import { Backups } from "./backups";
 import { Charts } from "./charts";
@@ -24,41 +24,6 @@ const PAGES = [
   "healthz",
   "metrics",
 ];
-
-function Health({ sample: { healthz, store, varz } }: { sample: Sample }) {
-  // The banner tells of the cluster, which comes last in the warning.
-  const [warning, ofCluster] =
-    healthz.warning?.split(/(?:^|; )JetStream cluster is degraded/) ?? [];
-  const isClusterWell = (useCell(diagnosis)?.status ?? "ok") === "ok" && !ofCluster;
-  const reasons = [
-    healthz.error,
-    ...(healthz.errors ?? []).map(({ stream, error }) => (stream ? `${stream}: ${error}` : error)),
-    warning,
-  ].filter(Boolean);
-  const [tone, title] =
-    healthz.status !== "ok"
-      ? ["bad", "Unhealthy"]
-      : reasons.length
-        ? ["warn", "Needs attention"]
-        : ["good", "Healthy"];
-  if (tone === "good" && !isClusterWell) return null;
-  if (!reasons.length)
-    reasons.push(
-      `The server answers${store ? ", and its store takes writes and has no known damage" : ""}.`,
-    );
-  if (varz.slow_consumers)
-    reasons.push(`It has cut off ${plural(varz.slow_consumers, "slow consumer")} since its start.`);
-  return (
-    <section class={`notice ${tone}`} aria-label="Health">
-      <b>{title}</b>
-      <div>
-        {reasons.map((reason) => (
-          <p>{reason}</p>
-        ))}
-      </div>
-    </section>
-  );
-}
 
 function Disk({
   store: { used_bytes, live_bytes, free_bytes },
@@ -90,21 +55,26 @@ function Disk({
 
 export function Overview() {
   const all = useCell(samples);
-  const isCurrent = useCell(isReachable);
   const loaded = useLoad(() => Promise.all([page("jsz", "?hw-servers=1"), page("routez")]), [], {
     everyMs: 2000,
   });
   const sample = all.at(-1);
-  if (!sample) return <Loading />;
+  if (!sample)
+    return (
+      <>
+        <Health />
+        <Loading />
+      </>
+    );
   const { varz, store } = sample;
   const name = varz.server_name === varz.server_id ? location.host : varz.server_name;
   return (
     <>
       <Heading title="Overview">
         {name} · {varz.hw_release} ({varz.hw_build}) · up {varz.uptime} · CPU {count(varz.cpu)}%
+        {varz.slow_consumers > 0 && ` · ${plural(varz.slow_consumers, "slow consumer")} cut off`}
       </Heading>
-      {isCurrent && <Health sample={sample} />}
-      <SingleCopies />
+      <Health />
       {varz.s3?.warning && (
         <section class="notice warn" aria-label="S3 access">
           <b>S3 access</b>
