@@ -6,7 +6,7 @@ export default {
     const { server, user } = await start();
     const kv = await server.kvm.create("b");
     await user.visit("overview");
-    await user.sees("Healthy");
+    await user.reads(user.the("region", "Health"), /^Healthy.*infoThis server: no backup is/);
     await user.reads(user.the("region", "Backups"), /No backups are configured/);
     await until(async () => {
       await Promise.all(Array.from({ length: 200 }, () => kv.put("k", "value")));

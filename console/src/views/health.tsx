@@ -3,7 +3,7 @@ import { useCell } from "../lib/cell";
 import { plural } from "../lib/format";
 import { href } from "../lib/route";
 import { type Finding, verdict } from "../server/cluster";
-import { isReachable } from "../server/samples";
+import { isReachable, samples } from "../server/samples";
 import { Badge, Prose, type Tone } from "../ui/parts";
 
 const STATUSES: Record<string, [title: string, tone: Tone]> = {
@@ -30,9 +30,12 @@ function lookOf(status: string, [worst]: Finding[]): [title: string, tone: Tone]
 function Text({ of: { servers, text } }: { of: Finding }) {
   const words = text.split(/[\s,:;()]+/);
   const areNamed = servers.every((name) => words.includes(name));
+  // A server without a name goes by its long id.
+  const ownId = samples.value.at(-1)?.varz.server_id;
+  const names = servers.map((name) => (name === ownId ? "This server" : name));
   return (
     <>
-      {!areNamed && <b>{servers.join(", ")}: </b>}
+      {!areNamed && <b>{names.join(", ")}: </b>}
       <Prose text={/[.?]$/.test(text) ? text : `${text}.`} />
     </>
   );
