@@ -69,7 +69,13 @@ def files(root, kind):
             path = os.path.join(folder, name)
             if (kind == "run" and name.endswith(".run")) or (kind == "checkpoint" and name.startswith("checkpoint.")) or (kind == "log" and name.endswith(".log")):
                 found.append(path)
-    return found
+    return [path for path in found if has_content(path)]
+
+
+def has_content(path):
+    """The kill may have come between the creation of a file and its first write."""
+    with open(path, "rb") as file:
+        return bool(file.read().strip(b"\0"))
 
 
 def last_block(data):
