@@ -251,15 +251,13 @@ def grants_against_operations(context):
 
 
 @test(only_ours=True)
-def a_refusal_names_the_grant_that_is_enough_also_in_the_protocol_error(context):
-    """nats.js fails a request with that error, and asks for a bucket's info before it creates it."""
+def a_refusal_names_the_grant_that_is_enough_and_keeps_the_usual_protocol_error(context):
+    """Clients ask for a bucket's info before they create it."""
     with Server(context.binary, ACCOUNTS) as server, Wire(server.port, credentials(key(server, "create shop --pub a"))) as wire:
         for verb, lack in ("CREATE", "new:rw"), ("UPDATE", "new:rw"), ("INFO", "new:r, or :rw to create it"), ("DELETE", "new:rwo"):
             assert wire.api(f"STREAM.{verb}.KV_new", NEW)["error"]["description"] == f"key shop lacks --kv {lack}"
-            assert [*wire.pending] == [f"-ERR 'Permissions Violation for Publish to \"{API}STREAM.{verb}.KV_new\": key shop lacks --kv {lack}'"]
+            assert [*wire.pending] == [f"-ERR 'Permissions Violation for Publish to \"{API}STREAM.{verb}.KV_new\"'"]
             wire.pending.clear()
-        wire.pub("b\x01", "")
-        assert wire.take().endswith("key shop lacks --pub b\\x01'")
 
 
 @test(only_ours=True)

@@ -247,16 +247,6 @@ static bool key_may_reach_inbox(const Client *client, Slice *subject) {
     return true;
 }
 
-/* nats.js fails the request with this line, and never sees the answer that follows. */
-static void send_violation(Client *client, Slice subject, Slice why) {
-    Buf escaped = {0};
-
-    json_go_escape(&escaped, why);
-    client_send_error(client, "Permissions Violation for Publish to %s: %s",
-                      client_quote(client, subject), buf_text(&escaped));
-    buf_done(&escaped);
-}
-
 /* The publish as it may go on, in *room. NULL: it is refused. An inbox in *to is moved. */
 static __attribute__((noinline)) const NatsOp *check_for_key(Client *client, const NatsOp *op,
                                                              Slice *to, NatsOp *room) {
@@ -282,7 +272,8 @@ static __attribute__((noinline)) const NatsOp *check_for_key(Client *client, con
     }
     CLIENT_LOG(client, LOG_ERROR, "Publish Violation - Subject %s: %s", client_quote(client, asked),
                client_quote(client, publish.error.text));
-    send_violation(client, asked, publish.error.text);
+    client_send_error(client, "Permissions Violation for Publish to %s",
+                      client_quote(client, asked));
     if (publish.reply.len)
         key_refusal_answer(&publish, client->account, client->wants_no_responders);
     else if (subject_is_valid(op->reply) && client->wants_no_responders)
