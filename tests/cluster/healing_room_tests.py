@@ -3,6 +3,7 @@
 import contextlib
 import os
 import re
+import resource
 
 from clocks import give_clock
 from disk_fault_tests import set_failing
@@ -118,6 +119,19 @@ def a_copy_whose_server_fills_up_is_taken_back(context):
             until(lambda: cluster["n4"].get("/jsz")["streams"] == 0, "n4 drops its replica")
             store(wire, "S", "afterwards")
             os.remove(foreign)
+
+
+@test(only_ours=True)
+def a_copy_whose_server_runs_out_of_memory_is_taken_back(context):
+    with with_a_spare(context, "off") as (cluster, wire, line):
+        line.bytes_per_s = 100_000
+        ask(wire, "ACCOUNT.STREAM.MOVE.A.S", {"server": "n3"})
+        until_moving(cluster, [("n3", "n4")])
+        resource.prlimit(cluster["n4"].process.pid, resource.RLIMIT_RSS, (MIB, resource.RLIM_INFINITY))
+        until(lambda: logged(cluster, "add memory there, and ask for the move again"), "the warning")
+        line.bytes_per_s = 0
+        until_on(wire, "S", "n1 n2 n3")
+        store(wire, "S", "afterwards")
 
 
 @test(only_ours=True)

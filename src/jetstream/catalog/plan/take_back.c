@@ -179,7 +179,7 @@ static bool has_filled_up(const Catalog *catalog, const Planner *planner, const 
         return false;
     const RoomLack lack = placement_excess(
         planner, stream, to, to->number == asset->spared ? ROOM_NINE_TENTHS : ROOM_ALL);
-    if (!lack.of_volume && (!lack.of_limit || may_exceed_limit))
+    if (!lack.of_volume && (!lack.of_limit || may_exceed_limit) && !to->room.is_memory_full)
         return false;
     const ServerSummary summary = server_summary_of(catalog, to->name);
     return server_summary_fault(&summary, asset->group) != FAULT_NONE; /* else it is complete */
@@ -202,9 +202,9 @@ static void note_full(const Catalog *catalog, Asset *asset, const PlanServer *se
     asset->taken_back =
         (TakenBack){.server = server->number, .until_ns = now_ns + pause_ns, .pause_ns = pause_ns};
     LOG_WARNING("a move is taken back, as the new server has too little room",
-                "account=%.*s stream=%.*s server=%.*s next=\"no data is lost; add room there%s\"",
+                "account=%.*s stream=%.*s server=%.*s next=\"no data is lost; add %s there%s\"",
                 SLICE_ARG(asset_account(asset)), SLICE_ARG(asset->config->name),
-                SLICE_ARG(server->name),
+                SLICE_ARG(server->name), server->room.is_memory_full ? "memory" : "room",
                 asset->assignment.change == CHANGE_MOVE ? ", and ask for the move again" : "");
 }
 
