@@ -569,6 +569,7 @@ static void write_checkpoint(OffloadJob *job) {
         write->status = checkpoint_finish(write->writer, write->floor, &write->older_floor);
     else
         checkpoint_abandon(write->writer);
+    store_memory_note_freed(store->memory, write->checkpointer->state_bytes);
     bulk_job_end();
     if (write->status == OK)
         write->index_bytes =

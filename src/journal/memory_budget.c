@@ -36,6 +36,8 @@ MemoryBudget memory_budget(uint64_t limit) {
 
 MemoryState memory_state_after(MemoryState before, const MemoryBudget *budget,
                                const MemoryFacts *facts) {
+    if (before == MEMORY_FULL && facts->is_saving) /* only its end tells what the next one takes */
+        return MEMORY_FULL;
     if (before >= MEMORY_WAIT && facts->need >= budget->resume)
         return before == MEMORY_FULL || facts->has_wait_ended ? MEMORY_FULL : MEMORY_WAIT;
     if (facts->need >= budget->wait)
@@ -53,6 +55,11 @@ uint64_t memory_for_saving(uint64_t messages) {
 bool memory_fits_state(const MemoryBudget *budget, uint64_t need, uint64_t state_bytes) {
     return state_bytes <= budget->margin / SMALL_STATE_SHARE ||
            need + state_bytes + state_bytes / 4 < budget->last;
+}
+
+bool memory_lets_follow_without(const MemoryBudget *budget, uint64_t need, uint64_t bytes) {
+    const uint64_t more = budget->margin / SMALL_STATE_SHARE;
+    return bytes > more && need + more < budget->follow + bytes;
 }
 
 bool memory_is_worth_saving(const MemoryBudget *budget, uint64_t messages, uint64_t state_bytes) {

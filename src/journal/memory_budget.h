@@ -43,5 +43,7 @@ MemoryState memory_state_after(MemoryState before, const MemoryBudget *budget,
 uint64_t memory_for_saving(uint64_t messages);
 /* Whether a snapshot's state of that size can be loaded. The need includes its bytes. */
 bool memory_fits_state(const MemoryBudget *budget, uint64_t need, uint64_t state_bytes);
+/* Whether a full follower would take messages again, and a few more, if it freed so many bytes. */
+bool memory_lets_follow_without(const MemoryBudget *budget, uint64_t need, uint64_t bytes);
 /* Whether so many messages hold enough of the heap for a checkpoint of that size to pay. */
 bool memory_is_worth_saving(const MemoryBudget *budget, uint64_t messages, uint64_t state_bytes);

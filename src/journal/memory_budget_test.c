@@ -30,7 +30,8 @@ static void publishers_wait_before_they_are_refused_and_resume_at_a_lower_level(
         bool is_saving, has_wait_ended;
         MemoryState after;
     } cases[] = {
-        {127, MEMORY_FULL, true, true, MEMORY_AMPLE},
+        {127, MEMORY_FULL, false, true, MEMORY_AMPLE},
+        {127, MEMORY_FULL, true, true, MEMORY_FULL},
         {128, MEMORY_AMPLE, true, false, MEMORY_SHORT},
         {180, MEMORY_SHORT, false, false, MEMORY_SHORT}, /* slowing down would gain nothing */
         {180, MEMORY_SHORT, true, false, MEMORY_SLOW},

@@ -165,8 +165,12 @@ void store_memory_note_state(StoreMemory *memory, uint64_t bytes) {
                      minus_or_zero(atomic_count_get(&memory->state_bytes), bytes));
 }
 
-void store_memory_end_checkpoint(StoreMemory *memory, uint64_t state_bytes) {
+void store_memory_note_freed(StoreMemory *memory, uint64_t state_bytes) {
     atomic_count_set(&memory->state_bytes, state_bytes);
+}
+
+void store_memory_end_checkpoint(StoreMemory *memory, uint64_t state_bytes) {
+    store_memory_note_freed(memory, state_bytes);
     atomic_count_set(&memory->ended, atomic_count_get(&memory->store->checkpoint_begun));
 }
 
@@ -186,8 +190,10 @@ static MemoryBudget measure(StoreMemory *memory, uint64_t *out_need) {
     atomic_count_set(&memory->for_saving, for_saving);
     atomic_count_set(&memory->limit, use.limit);
     atomic_count_set(&memory->need, *out_need);
-    if (*out_need >= budget.slow || *out_need < budget.early)
-        atomic_count_set(&memory->is_scarce, *out_need >= budget.slow);
+    if (*out_need >= budget.slow)
+        atomic_count_set(&memory->is_scarce, true);
+    else if (*out_need < budget.early && store_memory_state(memory) != MEMORY_FULL)
+        atomic_count_set(&memory->is_scarce, false); /* that ends the polling */
     return budget;
 }
 

@@ -20,6 +20,9 @@ void journal_note_memory_taken(Journal *journal);
 uint64_t journal_heap_changes_max(const Journal *journal);
 /* The group's messages are refused for lack of memory, here or on its other replicas. */
 bool journal_lacks_memory(const Journal *journal, const JournalGroup *group);
+/* For GroupOps.forget_expired on a follower, which frees nothing without an entry: its leader is
+ * asked for one. bytes: what a snapshot in place of that entry would free; 0 if it is unknown. */
+void journal_report_expired(JournalGroup *group, uint64_t bytes);
 
 /* As of the last measurement. Without JournalOptions.measure_memory, the limit is UINT64_MAX. */
 typedef struct MemoryRoom {
@@ -50,6 +53,8 @@ void store_memory_note_state(StoreMemory *memory, uint64_t bytes);
 void store_memory_end_checkpoint(StoreMemory *memory, uint64_t state_bytes);
 
 /* The rest is for any thread. */
+/* The checkpoint has just freed its states, so the need must count those of the next one. */
+void store_memory_note_freed(StoreMemory *memory, uint64_t state_bytes);
 MemoryState store_memory_state(const StoreMemory *memory);
 MemoryBudget store_memory_budget(const StoreMemory *memory);
 /* With so many bytes of its messages in flight, a group lets further ones wait. UINT64_MAX: never.

@@ -1,6 +1,7 @@
 """Followers with little memory: they keep up, catch up and refuse within their limit."""
 
 import resource
+import time
 
 import replicated
 from memory_limit import (
@@ -98,12 +99,12 @@ def a_leader_refuses_messages_for_which_its_followers_have_no_memory(context):
             assert peak(follower) < LIMIT
 
 
-def with_many_ids(cluster):
+def with_many_ids(cluster, count=IDS):
     """A stream with one replica, so that no election ends its load. Returns its server first."""
     with cluster["n1"].wire() as wire:
         config = {"name": "I", "subjects": ["i"], "duplicate_window": HOUR}
         host = cluster[ask(wire, "STREAM.CREATE.I", config)["cluster"]["leader"]]
-    assert publish_all(host.client_port, with_ids(b"i", range(IDS))) == (IDS, None)
+    assert publish_all(host.client_port, with_ids(b"i", range(count))) == (count, None)
     return host, *(member for member in cluster if member is not host)
 
 
@@ -127,36 +128,51 @@ def a_follower_takes_a_snapshot_only_when_its_ids_fit(context):
             until(lambda m=follower: "snapshot needs more" in m.log_text() or peak(m) >= LIMIT)
             assert peak(follower) < LIMIT
         update(leader, duplicate_window=10**8)
-        assert publish_all(leader.client_port, with_ids(b"i", [IDS])) == (1, None)
         for follower in followers:
-            until_current(follower, IDS + 1)
+            until_current(follower, IDS)
             follower.until_logged("snapshot transfer finished account=$G stream=I ")
             assert peak(follower) < LIMIT
 
 
+def with_a_full_follower(cluster):
+    """The ids of I fill it, and it lacks a message of J. Returns the leader of I, and it."""
+    leader, full, other = with_many_ids(cluster, IDS * 2 // 3)
+    update(leader, num_replicas=3)
+    for follower in (full, other):
+        follower.until_logged("snapshot transfer finished account=$G stream=I ")
+    with leader.wire() as wire:
+        ask(wire, "STREAM.CREATE.J", {"name": "J", "subjects": ["j"], "num_replicas": 3})
+    replicated.lead(leader, "J")
+    lower_limit(full)
+    until(lambda: publish(leader, "j") and "no memory for more data" in full.log_text())
+    publish(leader, "j")
+    return leader, full
+
+
+def publish(member, subject):
+    with member.wire() as wire:
+        replicated.publish(wire, subject, b"v")
+    return True
+
+
+def until_recovered(leader, full):
+    full.until_logged("memory is back")
+    until(lambda: full.get("/jsz")["messages"] == leader.get("/jsz")["messages"], "it to catch up")
+
+
 @test(only_ours=True)
-def a_follower_that_is_full_of_ids_catches_up_when_they_have_expired(context):
-    store = f"{SMALL_SEGMENTS}, checkpoint_bytes: 16MB"
-    with replicated.three(context, store, "workers: 2\n") as cluster:
-        leader, full, other = with_many_ids(cluster)
-        update(leader, num_replicas=3)
-        for follower in (full, other):
-            follower.until_logged("snapshot transfer finished account=$G stream=I ")
-        lower_limit(full)
-
-        def publish_until(line, payload):
-            def has_logged():
-                with leader.wire() as wire:
-                    replicated.publish(wire, "i", payload)
-                return line in full.log_text()[seen:]
-
-            seen = len(full.log_text())
-            until(has_logged, line)
-
-        publish_until("no memory for more data", b"v")
-        before = replicated.generation(full)
+def a_follower_that_is_full_of_the_expired_ids_of_an_idle_stream_recovers(context):
+    with replicated.three(context, SMALL_SEGMENTS, "workers: 2\n") as cluster:
+        leader, full = with_a_full_follower(cluster)
         update(leader, duplicate_window=10**8)
-        until(lambda: replicated.generation(full) > before, "no further checkpoint to be due")
-        publish_until("snapshot transfer started account=$G stream=I ", bytes(900_000))
-        with leader.wire() as wire:
-            until_current(full, ask(wire, "STREAM.INFO.I")["state"]["messages"])
+        until_recovered(leader, full)
+
+
+@test(only_ours=True)
+def a_follower_recovers_although_its_ids_expire_behind_a_message_that_it_drops(context):
+    with replicated.three(context, SMALL_SEGMENTS, "workers: 2\n") as cluster:
+        began_ns = time.monotonic_ns()
+        leader, full = with_a_full_follower(cluster)
+        update(leader, duplicate_window=time.monotonic_ns() - began_ns + 10**9)  # none has expired
+        publish(leader, "i")
+        until_recovered(leader, full)

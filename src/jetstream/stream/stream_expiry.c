@@ -7,6 +7,7 @@
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/stream_jump.h"
 #include "jetstream/stream/stream_parts.h"
+#include "journal/store_memory.h"
 #include "proto/bucket.h"
 
 enum {
@@ -243,11 +244,16 @@ static void propose_expire(Stream *stream, int64_t now_ns) {
 
 void stream_forget_ids(JournalGroup *group) {
     Stream *stream = (Stream *)group;
+    const DupWindow *ids = &stream->parts->duplicates;
 
-    if (stream->parts->duplicates.len && stream_is_served(stream) &&
-        !stream->parts->expiry.is_in_flight && jetstream_has_level(stream->js, LIMITS_LEVEL) &&
-        dup_window_has_expired(&stream->parts->duplicates,
-                               stream_clock(stream) - stream->config->duplicate_window_ns))
+    if (!ids->len || !jetstream_has_level(stream->js, LIMITS_LEVEL))
+        return;
+    const int64_t oldest_ns = jetstream_now_ns(stream->js) - stream->config->duplicate_window_ns;
+    if (!dup_window_has_expired(ids, oldest_ns))
+        return;
+    if (!stream_is_served(stream)) /* ids take their size again in each checkpoint */
+        journal_report_expired(group, ids->newest_ns < oldest_ns ? 2 * (ids->end - ids->begin) : 0);
+    else if (!stream->parts->expiry.is_in_flight)
         propose_with(stream, stream_clock(stream), RECORD_FORGETS_IDS);
 }
 

@@ -406,7 +406,7 @@ void replica_take_message(Replica *replica, const ConsensusMessage *message, Sli
                     (unsigned long long)message->index + 1);
         return;
     }
-    if (replica_lacks_room(replica, records.len))
+    if (replica_lacks_room(replica, message, records.len))
         return;
     if (message->count)
         replica_hold_note(replica, message, records);

@@ -35,6 +35,10 @@ static void dispatch(Replica *replica, const ConsensusMessage *message, const Re
     case MESSAGE_WITNESS:
         witness_on_message(replica, message);
         break;
+    case MESSAGE_FORGET:
+        if (replica->leads && group->ops->forget_expired)
+            group->ops->forget_expired(group);
+        break;
     default: /* of a later release */
         break;
     }

@@ -31,6 +31,7 @@ enum {
     MESSAGE_TELL = 35,    /* journal_tell */
     MESSAGE_DIGEST = 36,  /* replica_digest.c */
     MESSAGE_WITNESS = 37, /* replica_witness.c */
+    MESSAGE_FORGET = 38,  /* a follower lacks memory: its leader calls GroupOps.forget_expired */
 };
 
 enum {
@@ -88,6 +89,7 @@ typedef struct ReplicaFills {
     uint64_t patrolled_index;
     uint64_t position;        /* of its fill, at the last patrol */
     unsigned stalled_patrols; /* for so many it has waited there for the disk */
+    unsigned too_large;       /* so many snapshots in a row have not fit into its memory */
     Link patrolled;           /* in JournalFills.patrolled */
 } ReplicaFills;
 

@@ -22,8 +22,10 @@ enum {
     PING_TICKS = 10,
     /* A checkpoint that takes longer may have failed: it is asked for again. */
     CHECKPOINT_TICKS = 50,
-    /* After a snapshot that was too large. The next one may be smaller, as message ids expire. */
+    /* After a snapshot that was too large. The next one may be smaller, as message ids expire.
+     * Each costs the leader a copy of its state, so the pause doubles. */
     NO_MEMORY_TICKS = 100,
+    NO_MEMORY_DOUBLINGS_MAX = 3,
 };
 
 static const char MAY_HAVE_OTHER_MESSAGES[] = "it may have messages that the leader lacks";
@@ -392,7 +394,7 @@ static bool must_wait(const Replica *replica, const Record *chunk) {
 
 /* The catalog's state is taken in any case: without it, nothing could be deleted. */
 static Status keep_state(FillReceiver *receiver, Slice part) {
-    const Replica *replica = receiver->replica;
+    Replica *replica = receiver->replica;
     const MemoryRoom room = journal_measure_memory(replica->journal);
     const MemoryBudget budget = memory_budget(room.limit);
 
@@ -407,6 +409,8 @@ static Status keep_state(FillReceiver *receiver, Slice part) {
                 (unsigned long long)(room.limit >> 20));
     buf_done(&receiver->state);
     (void)journal_want_checkpoint(replica->journal); /* as in begin */
+    send(receiver, MESSAGE_FORGET, (ConsensusMessage){0});
+    replica->fills.too_large += replica->fills.too_large <= NO_MEMORY_DOUBLINGS_MAX;
     receiver->phase = PHASE_NO_MEMORY;
     return ERR_BUSY;
 }
@@ -483,6 +487,7 @@ static Status install(FillReceiver *receiver) {
     if (replica_is_damaged(replica))
         replica_set_state(replica, STATE_NORMAL);
     replica->group->fill_index = 0;
+    replica->fills.too_large = 0;
     raise_erased_position(replica);
     if (!replica->group->ops->fill) /* the catalog: a start must know the streams that it made */
         replica_write_state(replica, replica->durable, buf_slice(&receiver->state));
@@ -586,7 +591,8 @@ static bool has_failed(const FillReceiver *receiver) {
     if (receiver->phase == PHASE_RECEIVING)
         return !receiver->has_last && is_source_lost(receiver);
     if (receiver->phase == PHASE_NO_MEMORY)
-        return receiver->silent_ticks >= NO_MEMORY_TICKS;
+        return receiver->silent_ticks >= (unsigned)NO_MEMORY_TICKS / 2
+                                             << receiver->replica->fills.too_large;
     return receiver->phase == PHASE_FAILED && receiver->silent_ticks >= ASK_TICKS;
 }
 

@@ -174,6 +174,7 @@ typedef struct Replica {
     ReplicaContact contact;
     uint64_t readers_until_ns; /* journal_note_reader */
     uint64_t full_since_ns;    /* a full disk has made it drop messages since then; or 0 */
+    uint64_t expired_bytes;    /* journal_report_expired, since the last append */
     uint64_t proposed;         /* written, and not yet told to the engine */
 
     ReplicaTail tail;
@@ -508,7 +509,7 @@ bool replica_is_swamped(const Replica *replica);
 /* replica_room.c */
 /* It drops the append that is being received, with records of so many bytes. The leader sends it
  * again. */
-bool replica_lacks_room(Replica *replica, size_t bytes);
+bool replica_lacks_room(Replica *replica, const ConsensusMessage *append, size_t bytes);
 void replica_room_on_send(const Replica *replica, ConsensusMessage *message);
 void replica_room_on_receive(ReplicaHeard *heard, const ConsensusMessage *message);
 /* With each tick. */

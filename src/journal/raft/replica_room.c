@@ -13,6 +13,8 @@
 
 /* If the others have not committed what it dropped by then, they need it. */
 #define NEEDED_AFTER_NS ((uint64_t)1 * NS_PER_S)
+/* A follower that has dropped messages for so long may ask for a snapshot in their place. */
+#define STUCK_AFTER_NS ((uint64_t)5 * NS_PER_S)
 /* After so long, the last reply of a follower that lags says nothing of its room. */
 #define SILENT_AFTER_NS ((uint64_t)REPLICA_ELECTION_TICKS_MAX * REPLICA_TICK_MS * NS_PER_MS)
 
@@ -88,10 +90,40 @@ static bool lacks_memory(Replica *replica) {
     return store_memory_stops_follower(memory, is_needed(replica));
 }
 
-bool replica_lacks_room(Replica *replica, size_t bytes) {
+void journal_report_expired(JournalGroup *group, uint64_t bytes) {
+    Replica *replica = group->replica;
+    if (!replica || !replica->leader || replica->is_leading)
+        return;
+    replica->expired_bytes = bytes;
+    replica_send_aside(replica, MESSAGE_FORGET, (ConsensusMessage){.to = replica->leader}, NULL);
+}
+
+/* The entry that would free its memory lies behind the messages that it drops. A snapshot frees it
+ * too, so the first of those, if it is committed, counts as the leader's offer of one. */
+static void skip_log_if_stuck(Replica *replica, const ConsensusMessage *append, uint64_t expired) {
+    const MemoryRoom room = journal_memory_room(replica->journal);
+    const MemoryBudget budget = memory_budget(room.limit);
+    const ConsensusMessage offer = {.from = append->from,
+                                    .term = append->term,
+                                    .index = append->index + 1,
+                                    .index_term = replica->received_entries.at[0].term};
+
+    if (journal_memory_state(replica->journal) == MEMORY_FULL &&
+        replica->journal->home->now_ns - replica->full_since_ns >= STUCK_AFTER_NS &&
+        memory_lets_follow_without(&budget, room.need, expired) &&
+        offer.index > replica_tail_last(&replica->tail) && offer.index <= append->commit)
+        fill_receiver_on_offer(replica, &offer);
+}
+
+bool replica_lacks_room(Replica *replica, const ConsensusMessage *append, size_t bytes) {
     const StoreSpace *space = space_of(replica);
-    if (bytes && lacks_memory(replica))
+    const uint64_t expired = replica->expired_bytes;
+    if (bytes)
+        replica->expired_bytes = 0; /* an entry among these may free them */
+    if (bytes && lacks_memory(replica)) {
+        skip_log_if_stuck(replica, append, expired);
         return true;
+    }
     if (!is_full(replica->journal))
         replica->full_since_ns = 0;
     if (!store_space_is_full(space))
