@@ -22,6 +22,8 @@ enum {
     /* journal_heap_changes_max. An open index file takes as much memory as about 200 messages. */
     SHORT_CHANGES_MAX = 2048,
     SCARCE_CHANGES_MAX = 256,
+    /* Before publishers are refused. A stream's small files are merged, so it gets hardly more. */
+    WAITING_CHANGES_MAX = 64,
 };
 
 /* From all[0] to a worker, which may be asleep. */
@@ -130,10 +132,12 @@ MemoryRoom journal_memory_room(const Journal *journal) {
                         .for_merge = minus_or_zero(budget.last + for_saving, need)};
 }
 
-uint64_t journal_heap_changes_max(const Journal *journal) {
+uint64_t journal_heap_changes_max(const Journal *journal, bool has_index_file) {
     const StoreMemory *memory = journal->store->memory;
     const uint64_t usual = journal_inline_max(journal);
 
+    if (has_index_file && store_memory_state(memory) >= MEMORY_WAIT)
+        return least_nonzero(usual, WAITING_CHANGES_MAX);
     if (atomic_count_get(&memory->is_scarce))
         return least_nonzero(usual, SCARCE_CHANGES_MAX);
     return store_memory_state(memory) == MEMORY_AMPLE ? usual

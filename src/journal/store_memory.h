@@ -17,7 +17,7 @@ void journal_count_state(Journal *journal, uint64_t bytes);
 void journal_note_memory_taken(Journal *journal);
 /* A group with more changes writes an index file: journal_inline_max, or fewer if memory is short.
  */
-uint64_t journal_heap_changes_max(const Journal *journal);
+uint64_t journal_heap_changes_max(const Journal *journal, bool has_index_file);
 /* The group's messages are refused for lack of memory, here or on its other replicas. */
 bool journal_lacks_memory(const Journal *journal, const JournalGroup *group);
 /* For GroupOps.forget_expired on a follower, which frees nothing without an entry: its leader is

@@ -159,7 +159,7 @@ bool stream_build_has_many_changes(const Stream *stream, uint64_t cut) {
         base ? base->removed + base->edits.len + base->moved.len + base->frozen.len : 0;
     if (cut > end)
         changed += msg_index_count_from(index, end) - msg_index_count_from(index, cut);
-    return changed > journal_heap_changes_max(stream->js->journal);
+    return changed > journal_heap_changes_max(stream->js->journal, base != NULL);
 }
 
 static bool needs_index_file(const Stream *stream, uint64_t generation, uint64_t cut) {
