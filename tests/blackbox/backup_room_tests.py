@@ -116,6 +116,7 @@ def a_folder_without_room_loses_its_oldest_backups_unless_they_are_kept_forever(
         server.stop()
         server.start()
         until(lambda: REACH + oldest[:19] in warning(server))
+        assert "backups_shortened" in [each["kind"] for each in server.get("/clusterz")["findings"]]
 
         reload(server, f'to: "{folder}", {NEVER}, keep: "1s"')
         until(lambda: back_up(server) and not warning(server))

@@ -10,16 +10,17 @@ import tempfile
 import time
 from pathlib import Path
 
+from backup_repository_tests import filled_cluster, tool
 from certs import Certs
 from clocks import give_clock, set_clock
 from disk_fault_tests import set_failing
 from memory_limit import BUCKET, SMALL_SEGMENTS, publish_all, puts, set_limit
-from replicas import as_operator, configure, create_filled, lead_from
+from replicas import as_operator, configure, create_filled, lead_from, wipe
 from rig import ACCOUNTS, Cluster, ask, store
 from run import test
 from runner import Skip
 from server import HANG_S, Server, until
-from status_tests import counted, listed, until_found, until_reported
+from status_tests import counted, listed, until_found, until_reported, until_shown
 from volume import MIB, occupy, volume
 from wire import Wire
 
@@ -33,6 +34,7 @@ class Site:
     """Three servers without a finding. n3 is the one that gets the faults, and n1 is asked."""
 
     def __init__(self, context, stack):
+        self.context = context
         self.folder = stack.enter_context(tempfile.TemporaryDirectory())
         self.certs = Certs(self.folder).make("server")
         self.backup = f'backup {{ to: "{self.folder}/backups", every: "1y" }}\n'
@@ -48,6 +50,10 @@ class Site:
         set_limit(self.n3, 64 * MIB)
         stack.enter_context(self.cluster).until_healthy()
         self.wire = stack.enter_context(self.n1.wire())
+        for name in "unused", "shop":
+            said = as_operator(self.n1, "key", "create", name, "--account", "A", "--kv", "b:rw")
+            self.key = dict(re.findall(r"(NATS_\w+)=(\S+)", said))
+        self.key_made = time.monotonic()
 
     def follow(self, finding, start, *more, **values):
         """Runs the command in its next step that begins so. values: for its placeholders."""
@@ -265,13 +271,8 @@ def each_finding_is_shown_everywhere_and_goes_after_its_next_step(context):
         raise Skip("needs --layer")
     with contextlib.ExitStack() as stack:
         site = Site(context, stack)
-        site.context, site.key_made = context, time.monotonic()
-        for name in "unused", "shop":
-            said = as_operator(site.n1, "key", "create", name, "--account", "A", "--kv", "b:rw")
-            site.key = dict(re.findall(r"(NATS_\w+)=(\S+)", said))
+        until_none(context, site.n1)
         for each in ROWS:
-            until_none(context, site.n1)
-            print(each.__name__, f"at {time.monotonic() - site.key_made:.0f} s", flush=True)
             steps, finding = each(site), None
             with contextlib.suppress(StopIteration):
                 while True:
@@ -290,3 +291,31 @@ def a_single_server_has_findings_and_tells_its_use(context):
         assert re.search(r"DISK +MEMORY.*\none .* \d+% of [\d.]+ .iB +\d+% of [\d.]+ .iB", screen), screen
         ask(wire, "STREAM.PURGE.S")
         assert listed(server) == {"no_backups": 1} and until_reported(context, server.url, "ok")
+
+
+@test(only_ours=True)
+def a_cluster_that_is_being_restored_says_so(context):
+    with filled_cluster(context) as (cluster, _):
+        n1, *others = cluster
+        as_operator(n1, "backup", "--cluster")
+        for member in cluster:
+            wipe(member)
+        for member in cluster:
+            tool(member, "restore")
+        n1.start()
+        until_found(context, n1, "restoring", "n2 and n3 are offline")
+        assert "corrupt" not in until_shown(context, n1.url, "restoring", "away? No")
+        for member in others:
+            member.start()
+        until_shown(context, n1.url, "ok")
+
+
+@test(only_ours=True)
+def each_kind_of_finding_is_documented_and_tested(_):
+    """Kinds that need regions or a damaged store are with the tests that have those."""
+    tests = "".join(path.read_text() for path in (ROOT / "tests").glob("*/*.py"))
+    table = re.findall(r"(?m)^\| (`.*`) \| (critical|warning|info) \| (yes|no) \|", (ROOT / "docs/reference/monitoring.md").read_text())
+    documented = {kind: (severity, blocks) for kinds, severity, blocks in table for kind in re.findall(r"\w+", kinds)}
+    rows = re.findall(r'KIND\(\w+, "(\w+)", (\w+), (\w+)\)', (ROOT / "src/jetstream/catalog/health/findings.def").read_text())
+    assert rows and documented == {kind: (severity.lower(), "no" if effect == "NONE" else "yes") for kind, severity, effect in rows}
+    assert documented.keys() <= set(re.findall(r'(?:yield |until_found\([^,]+, [^,]+, |assert )"(\w+)"', tests))

@@ -123,6 +123,7 @@ def the_end_of_a_tunnel_checks_certificates_itself_and_a_missing_link_is_reporte
             until(lambda: "certificate not pinned" in warning_of(west), west.health)
             assert 'no link to server "east-2" of cluster "east"' in warning_of(west) and 'through "east-1"' in warning_of(west)
             assert re.search(r"^holdwater_missing_links\S* 1$", metrics(west), re.MULTILINE)
+            assert "missing_link" in [each["kind"] for each in west.get("/clusterz")["findings"]]
             assert west.far_servers() == {"east-1"}
 
             west.reload(gateway=west.gateway.replace("pinned_certs: [", f'pinned_certs: ["{pin_of(certs, "other")}", '))

@@ -14,7 +14,7 @@ from rig import ACCOUNTS, Cluster, ask, healthy_cluster, hold_port, store
 from room_tests import refusal
 from run import Skip, test
 from server import until
-from status_tests import until_reported, until_shown
+from status_tests import until_found, until_reported, until_shown
 from volume import MIB, volume
 
 SIZE, STREAM_MB = 96 * MIB, 30
@@ -99,6 +99,7 @@ def healing_waits_for_room_that_is_reserved(context):
         configure(wire, "CREATE", "OTHER", 1, ["on:n4"], max_bytes=18 * MIB)
         cluster["n3"].kill()
         until_shown(context, cluster["n1"].url, "degraded", "n4 lacks 3 MiB of max_file_store: A > S")
+        until_found(context, cluster["n1"], "lacks_room", "n4 lacks 3 MiB")
         (risk,) = (risk for risk in until_reported(context, cluster["n1"].url, "degraded")["risks"] if risk["kind"] == "lacks_room")
         assert (risk["server"], risk["lacking_bytes"]) == ("n4", 38 * MIB * 10 // 9 - 40 * MIB)
         administer(cluster["n1"], "SERVER.EVACUATE", {"peer": "n3"})

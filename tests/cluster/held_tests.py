@@ -12,6 +12,7 @@ from replicas import as_operator, configure, lead_catalog_from, lead_from, wipe
 from rig import ask, healthy_cluster, store
 from run import test
 from server import until
+from status_tests import until_found
 
 BOTH = {"ops": [{"stream": name, "subject": name, "text": "1"} for name in ("FIRST", "SECOND")]}
 
@@ -49,6 +50,7 @@ def shows_the_hold_and_its_end(context, replicas, **options):
             until(lambda q=query: cause in " ".join(map(str, n2.health(q)[1].values())), lambda q=query: n2.health(q))
         until(lambda: gauges(n2)["streams_held"] == 1, "the gauge")
         until(lambda: 'stream_name="FIRST",state="held",awaited_stream="SECOND"} 1' in metrics(n2), "the series")
+        until_found(context, n2, "stream_held", "waits for stream 'SECOND'")
 
         wipe(n3)
         n3.start()

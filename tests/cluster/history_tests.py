@@ -12,6 +12,7 @@ from replicas import administer, create_filled, messages_of, wipe
 from rig import Cluster, store
 from run import test
 from server import HANG_S, until
+from status_tests import until_found
 
 
 def restore_new(member):
@@ -98,6 +99,7 @@ def a_restored_copy_of_a_live_server_stops_and_another_namesake_is_reported(cont
             assert copy.log_text().count("Starting JetStream") == 1
         until(lambda: "two servers" in str(n3.health()))
         assert 'two servers have the name "n2"' in " ".join(as_admin(n1, "status", code=1).split())
+        until_found(context, n1, "duplicate_name", 'the name "n2"')
         as_admin(n1, "backup", "--cluster")
         assert [one["cause"] for one in histories(n1)] == ["first"]
 

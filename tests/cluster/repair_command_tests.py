@@ -10,6 +10,7 @@ from rig import ask, healthy_cluster, store
 from run import test
 from runbook import PAGE
 from server import HANG_S, until
+from status_tests import until_found
 
 
 def repair(member, line, code, user="sys"):
@@ -118,6 +119,7 @@ def a_scrub_reports_damage_and_a_server_that_is_down(context):
             file.write(b"damage")
         said = repair(n1, "scrub", 1)
         assert "n3: " in next(line for line in said.splitlines() if "DAMAGED" in line) and said.count("no damage") == 2, said
+        assert until_found(context, n1, "corrupt_data", "damaged bytes")["servers"] == ["n3"]
         n3.kill()
         until(lambda: "n3 is offline" in n1.get("/clusterz")["cluster"].get("summary", "") and "meta_leader" in n1.get("/clusterz")["cluster"])
         said = repair(n1, "scrub", 2)

@@ -14,11 +14,11 @@ from gateway_tunnel_tests import pin_of
 from read_replica_tests import KEY, until_current
 from region_stream_tests import metric
 from regions import SuperCluster
-from replicas import administer, as_operator, configure
+from replicas import administer, as_operator, configure, create_filled, until_on, wipe
 from rig import ask, healthy_cluster, store
 from run import test
 from server import HANG_S, until
-from status_tests import until_reported, until_shown
+from status_tests import until_found, until_reported, until_shown
 
 
 def set_option(server, option):
@@ -57,6 +57,7 @@ def status_tells_what_a_server_or_zone_would_take_along(context):
             member.more += f'\nserver_tags: ["az:{zone}", "on:{member.name}"]\n'
             member.start()
         until_shown(context, url, "ok", "1 stream with two replicas in one zone: A > S", "zone az:a: 1 stream would stop (A > S)")
+        until_found(context, cluster["n1"], "shared_zone", "A > S")
         report = until_losses(context, url, "ok", no_copy={"n3": ["ONE"], "az:b": ["ONE"]}, no_majority={"az:a": ["S"]})
         assert [each["name"] for each in report["losses"] if each["stops_meta_group"]] == ["az:a"]
 
@@ -69,6 +70,22 @@ def status_tells_what_a_server_or_zone_would_take_along(context):
                 store(wire, "S", str(at))
         name = "holdwater_stream_replication_lag_entries"
         until(lambda: max(metric(member, name, 'stream_name="S"')[0] for member in cluster.running()) >= 5, "the lag")
+
+
+@test(only_ours=True)
+def an_empty_replica_is_not_counted_as_a_copy(context):
+    with healthy_cluster(context.binary, 5) as cluster:
+        with cluster["n1"].wire() as wire:
+            create_filled(wire, "S", 3)
+            last, *lost = (cluster[name] for name in until_on(wire, "S", 3))
+        for member in lost:
+            wipe(member)
+        for member in lost:  # one after the other, so that they come with two changes
+            member.start()
+            until(lambda m=member: m.get("/jsz").get("meta_cluster", {}).get("leader"), "the meta leader")
+        until(lambda: sum(bool(member.get("/raftz?acc=A")) for member in cluster) == 3, "the empty replicas")
+        until(lambda: len(last.get("/clusterz")["cluster"]["streams"][0]["waits_for"]) == 2, "their summaries")
+        until_losses(context, last.url, "outage", no_copy={last.name: ["S"]}, no_majority={})
 
 
 @test(only_ours=True)
@@ -120,6 +137,8 @@ def status_warns_of_streams_without_their_read_replica(context):
         missing = "1 stream without the read replica in west, as no server there has room"
         for server in east, west:
             until_shown(context, server.url, "warning", f"{missing}: A > LARGE", "only the own cluster east: A > HOME")
+        until_found(context, west, "read_replica_missing", "A > LARGE")
+        until_found(context, west, "no_other_region", "A > HOME")
         assert missing in str(east.health("?details=true"))
         east.until_logged(missing)
         until_losses(context, east.url, "warning", only="east", no_copy={"east": ["HOME", "LARGE"]}, only_read_replica={"east": ["SAFE"]})
@@ -128,6 +147,8 @@ def status_warns_of_streams_without_their_read_replica(context):
         until_shown(context, east.url, "ok")
         west.kill()
         until_shown(context, east.url, "degraded", "read replica on west-1, which is offline", "region east: 1 stream would have NO")
+        until_found(context, east, "read_replica_behind", "A > SAFE")
+        until_found(context, east, "region_unreachable", "Cluster west")
 
 
 @test(only_ours=True)
@@ -150,6 +171,7 @@ def status_names_archives_until_they_are_removed(context):
             until_shown(context, west.url, "warning", "Warning for east-1: archived replicas", "stream-A-S-")
             east.stop()
             east.start()
+        until_found(context, west, "archived_replicas", "stream-A-S-")
         shutil.rmtree(next(Path(east.dir).glob("store/**/bad/stream-*")))
         until_shown(context, west.url, "ok")
 

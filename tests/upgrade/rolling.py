@@ -25,11 +25,13 @@ from load import Load
 from regions import SuperCluster
 from replicas import configure, create_filled, lead_catalog_from, lead_from, messages_of, until_on, writing
 from server import HANG_S, until
+from status_tests import until_found, until_shown
 from versions_store import check_refusal
 
 ALARMS = ("differ", "not understood", "] invalid ", "is invalid", "invalid state", "malformed", "Invalid frame", "store is a copy", "store is older")
 TRANSACTION_LEVEL = 8  # and deduplication
 FAILOVER_LEVEL = 10  # and read replicas, and versions
+LAST_WITHOUT_FINDINGS = 11
 KEY = "key: secret, "
 LARGE, SUBJECTS = 12_000, 3000  # several pages of an index file
 FAR_SEQ, GAP_SUBJECTS = 1 << 47, 300
@@ -285,6 +287,23 @@ def upgrade_large_sequences(options):
         check_logs(cluster)
 
 
+def show_mixed_releases(options):
+    """Servers of 0.4 have no findings, so today's status derives theirs, whichever server it asks."""
+    with healthy_cluster(options.earlier) as cluster:
+        n1, _, n3 = cluster
+        with n1.wire() as wire:
+            messages = create_filled(wire, "S", 3)
+        restart(cluster, n1, options.binary, None, messages)
+        if n1.get("/varz")["hw_build"] != n3.get("/varz")["hw_build"]:
+            until_found(options, n1, "mixed_builds", "different builds")
+        n3.reload(more=n3.more.replace("{user: a, password: a}", "{user: a, password: a}, {user: b, password: b}") + 'backup { to: "/dev/null/x" }')
+        for member in n1, n3:
+            until_shown(options, member.url, "warning", "Warning for n3: the last backup failed", "Warning for n3: the logins differ", "away? Yes")
+        n3.kill()
+        for member in cluster.running():
+            until_shown(options, member.url, "degraded", "n3 is offline", "A > S", "away? No")
+
+
 def add_tests(release):
     def add(name, test):
         runner.add(f"{name} (level {release.level})", lambda _: test(release))
@@ -292,6 +311,8 @@ def add_tests(release):
     add("a cluster is upgraded server by server", upgrade)
     add("an encrypted cluster with index files is upgraded", upgrade_encrypted)
     add("two regions are upgraded, and an old stream fails over", upgrade_regions)
+    if release.level == LAST_WITHOUT_FINDINGS:
+        add("status shows the warnings of servers of both releases", show_mixed_releases)
     if release.level < FAILOVER_LEVEL:
         add("the earlier release refuses a store with a versioned bucket", lambda _: check_refusal(release.binary, release.earlier))
     else:

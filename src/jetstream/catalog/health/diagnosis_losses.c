@@ -19,6 +19,13 @@ static bool is_usable(Fault fault) {
     return fault == FAULT_NONE || fault == FAULT_NO_LEADER;
 }
 
+/* Its fault does not show that: a brief lag is none, and an empty replica may only miss a leader.
+ */
+static bool lacks_writes(const Holder *holder, const Asset *asset) {
+    return server_summary_lags_briefly(&holder->summary, asset->group) ||
+           server_summary_has_partial_copy(&holder->summary, asset->group);
+}
+
 static DomainLoss *need_domain(Diagnosis *diagnosis, DomainKind kind, Slice name) {
     DomainLoss *loss = diagnosis->losses;
 
@@ -95,8 +102,8 @@ static void judge_stream(const Inspection *all, const Domains *domains, const As
         const bool leads =
             server == (leader ? leader->number : members_own_number(all->catalog->members));
         voters += votes;
-        if (is_new || (holder && server_summary_lags_briefly(&holder->summary, asset->group)))
-            continue; /* it may be empty, or lack the last writes */
+        if (is_new || (holder && lacks_writes(holder, asset)))
+            continue;
         if (is_usable(fault) || (fault == FAULT_DISK && leads))
             copies[count++] = (Copy){&domains[server], votes};
     }

@@ -34,8 +34,8 @@ enum { PART_RELEASE, PART_BUILD, PART_MONITOR_URL, PART_FAULTS, PARTS };
 /* CATALOG_SUMMARY, little-endian. The parts follow, and then a u32 length and so many bytes of
  * GroupHold, sorted by group, and likewise the status of backups and, from level 11 on, the u32
  * numbers of the members that the sender hears. Release 0.2.0 ends before these, and release 0.4
- * after them. Then come the u32 groups that lag briefly, sorted, and the sender's OwnReport. A
- * later release may append more. */
+ * after them. Then come the u32 groups that lag briefly, sorted, the sender's OwnReport, and the
+ * u32 groups of its partial copies, sorted. A later release may append more. */
 typedef struct __attribute__((packed)) SummaryHead {
     uint64_t file_bytes, memory_bytes;
     uint32_t lengths[PARTS];
@@ -59,6 +59,7 @@ typedef struct Sweep {
     VEC(GroupFault) faults;
     VEC(GroupHold) holds;
     VEC(ReplicaLag) lags; /* one for each of the faults */
+    VEC(uint32_t) partial;
     Mail *then;
 } Sweep;
 
@@ -147,6 +148,7 @@ void server_summary_on_message(Catalog *catalog, Slice server, Slice body) {
     Slice rest = slice_from(received->bytes + server.len + length, body.len - length);
     const Slice holds = cut_appendix(&rest), backup = cut_appendix(&rest);
     const Slice heard = cut_appendix(&rest), lags = cut_appendix(&rest);
+    const Slice report = cut_appendix(&rest);
     received->at_ns = catalog->js->home->now_ns;
     received->summary = (ServerSummary){
         .identity = {parts[PART_RELEASE], parts[PART_BUILD], parts[PART_MONITOR_URL]},
@@ -157,7 +159,8 @@ void server_summary_on_message(Catalog *catalog, Slice server, Slice body) {
         .backup = is_json_object(backup) ? backup : (Slice){0},
         .heard = heard,
         .lags = lags,
-        .report = cut_appendix(&rest),
+        .report = report,
+        .partial = cut_appendix(&rest),
         .is_fresh = true};
     map_put(&catalog->summaries, slice_from(received->bytes, server.len), received);
 }
@@ -199,9 +202,17 @@ Fault server_summary_fault(const ServerSummary *summary, uint32_t group) {
     return found || count >= FAULTS_MAX ? FAULT_CATCHING_UP : FAULT_NONE;
 }
 
+static bool lists_group(Slice list, uint32_t group) {
+    const size_t count = list.len / sizeof group;
+    return count && bsearch(&group, list.ptr, count, sizeof group, by_group);
+}
+
 bool server_summary_lags_briefly(const ServerSummary *summary, uint32_t group) {
-    const size_t count = summary->lags.len / sizeof group;
-    return count && bsearch(&group, summary->lags.ptr, count, sizeof group, by_group);
+    return lists_group(summary->lags, group);
+}
+
+bool server_summary_has_partial_copy(const ServerSummary *summary, uint32_t group) {
+    return lists_group(summary->partial, group);
 }
 
 const GroupHold *server_summary_hold(const ServerSummary *summary, uint32_t group) {
@@ -257,6 +268,7 @@ static void append_report(Buf *body, const Catalog *catalog, const Sweep *sweep)
         own_report_write_lags(report, sweep->lags.at, sweep->lags.len, &lags);
     append_appendix(body, buf_slice(&lags));
     append_appendix(body, own_report_bytes(report));
+    append_appendix(body, slice_from(sweep->partial.at, sweep->partial.len * sizeof(uint32_t)));
     buf_done(&lags);
 }
 
@@ -313,6 +325,7 @@ static void add_missing_accounts(Sweep *sweep, const Catalog *catalog) {
 }
 
 static void check_replica(JournalGroup *group, void *cookie) {
+    Sweep *sweep = cookie;
     ReplicaStatus status;
 
     if (group->id == 0 || group->offline || !journal_replica_status(group, &status))
@@ -321,12 +334,15 @@ static void check_replica(JournalGroup *group, void *cookie) {
     const Stream *stream = map64_get(&group->home->jetstream->streams, group->id);
     if (stream && stream_is_read_replica(stream))
         reasons &= ~(GroupReasons)REASON_NO_VOTE;
+    if (reasons && (reasons & REASON_NO_VOTE || status.applied == 0) &&
+        sweep->partial.len < FAULTS_MAX)
+        vec_push(&sweep->partial, group->id);
     if (reasons & REASON_DAMAGED)
-        add_fault(cookie, group->id, FAULT_CORRUPT);
+        add_fault(sweep, group->id, FAULT_CORRUPT);
     else if (reasons & REASON_NO_LEADER)
-        add_fault(cookie, group->id, FAULT_NO_LEADER);
+        add_fault(sweep, group->id, FAULT_NO_LEADER);
     else if (reasons)
-        add_lag(cookie, (ReplicaLag){group->id, reasons == REASON_BEHIND}, FAULT_CATCHING_UP);
+        add_lag(sweep, (ReplicaLag){group->id, reasons == REASON_BEHIND}, FAULT_CATCHING_UP);
 }
 
 static Fault fault_of_offline(const JournalGroup *group) {
@@ -374,11 +390,13 @@ static void on_sweep(Worker *here, Mail *mail) {
         sort_vec(&sweep->faults, by_group);
         sort_vec(&sweep->holds, by_group);
         sort_vec(&sweep->lags, by_group);
+        sort_vec(&sweep->partial, by_group);
         send_summary(catalog, sweep);
     }
     if (sweep->then)
         worker_post(here, here, sweep->then);
     vec_done(&sweep->lags);
+    vec_done(&sweep->partial);
     vec_done(&sweep->faults);
     vec_done(&sweep->holds);
     mem_free(sweep);

@@ -44,6 +44,7 @@ typedef struct ServerSummary {
     Slice heard;   /* for server_summaries_hear */
     Slice lags;    /* for server_summary_lags_briefly */
     Slice report;  /* for own_report_parse; empty: it has not told */
+    Slice partial; /* for server_summary_has_partial_copy */
     bool is_fresh; /* else all is zero */
 } ServerSummary;
 
@@ -67,6 +68,8 @@ bool server_summaries_hear(const Catalog *catalog, uint32_t server);
 Fault server_summary_fault(const ServerSummary *summary, uint32_t group);
 /* Its FAULT_CATCHING_UP is the ordinary lag of a busy follower (own_report.h). */
 bool server_summary_lags_briefly(const ServerSummary *summary, uint32_t group);
+/* Its replica is empty or is still being filled, whatever its fault. */
+bool server_summary_has_partial_copy(const ServerSummary *summary, uint32_t group);
 /* Copies the entries whose group has a fault or a hold there. False: the summary may not name
  * them all, and nothing was copied. */
 bool server_summary_select(const ServerSummary *summary, const Map64 *from, Map64 *into);
