@@ -196,7 +196,8 @@ static void write_findings(Metrics *all, Slice labels, Buf *out) {
     settled_check_write_reason(&unsettled, all->facts->monitor->server_name, &all->settled,
                                all->journal);
     verdict_finish(&all->verdict, buf_slice(&unsettled));
-    verdict_write_metrics(&all->verdict, labels, out);
+    if (all->facts->monitor->jetstream || all->verdict.own.findings.all.len)
+        verdict_write_metrics(&all->verdict, labels, out);
     buf_done(&unsettled);
 }
 

@@ -219,8 +219,9 @@ void findings_add_packed(Findings *findings, Slice server, Slice packed) {
             !packed_read_u64(&packed, &severity) || !packed_read_u64(&packed, &effect) ||
             !packed_read_slice(&packed, &draft.text) || !packed_read_slice(&packed, &draft.next))
             return;
-        draft.class.severity = severity <= SEVERITY_INFO ? severity : SEVERITY_WARNING;
-        draft.class.effect = effect <= EFFECT_STOPS_SERVER ? effect : EFFECT_BLOCKS_RESTART;
+        draft.class.severity = severity <= SEVERITY_INFO ? (Severity)severity : SEVERITY_WARNING;
+        draft.class.effect =
+            effect <= EFFECT_STOPS_SERVER ? (FindingEffect)effect : EFFECT_BLOCKS_RESTART;
         while (draft.kind < FINDING_KINDS &&
                !slice_equal(draft.class.name, slice_of_text(kinds[draft.kind].name)))
             draft.kind++;

@@ -81,7 +81,7 @@ bool own_report_parse(Slice bytes, OwnFacts *out_facts, Slice *out_findings) {
         !packed_read_u64(&bytes, &facts.use.memory_used) ||
         !packed_read_u64(&bytes, &facts.use.memory_size) || !packed_read_u64(&bytes, &number))
         return false;
-    facts.restore = number <= RESTORE_UNDER_WAY ? number : RESTORE_NONE;
+    facts.restore = number <= RESTORE_UNDER_WAY ? (RestoreStage)number : RESTORE_NONE;
     for (LoginPart part = 0; part < LOGIN_PARTS; part++) {
         if (!packed_read_u64(&bytes, &number))
             return false;
