@@ -25,8 +25,11 @@ typedef struct LendMail {
     Log *log;
 } LendMail;
 
+/* A start asks before the log has its limits. */
 uint64_t log_loan_bytes_min(const Log *log) {
-    return least_nonzero(LOAN_BYTES_MIN, atomic_count_get(&log->segment_max) / LOAN_SEGMENT_SHARE);
+    const uint64_t segment =
+        least_nonzero(log->options.segment_bytes, atomic_count_get(&log->segment_max));
+    return least_nonzero(LOAN_BYTES_MIN, segment / LOAN_SEGMENT_SHARE);
 }
 
 /* False: the last pause has not ended. */

@@ -144,8 +144,13 @@ uint64_t log_next_spare_bytes(const Log *log, uint64_t bytes_min) {
     return bytes_that_fit(log, want, bytes_min);
 }
 
+/* The space for a spare is in files that the helper has yet to remove or to hand back. */
+static bool awaits_helper_for_space(const Log *log, uint64_t bytes_min) {
+    return log->wipe.jobs_out && log_next_spare_bytes(log, bytes_min) == 0;
+}
+
 void log_ask_for_spare(Log *log, uint64_t bytes_min) {
-    if (log->is_spare_coming)
+    if (log->is_spare_coming || awaits_helper_for_space(log, bytes_min))
         return;
     uint64_t want = log_next_spare_bytes(log, bytes_min);
     if (want == 0) {
@@ -203,20 +208,27 @@ void log_check_space(Log *log) {
 
 /* --- for a block --- */
 
+static void wait_for_helper(Log *log) {
+    log_hurry_helper(log, log->segments.len > 0);
+    mailbox_wait(log->box, 0);
+    log_take_mail(log);
+}
+
 /* Waits only when the helper is late or was never asked for one so large. */
 static void wait_for_spare(Log *log, uint64_t need) {
     log->awaited_spare_bytes = need;
     log_recycle(log);
     for (int tries = 0; tries < 2 && !log_find_spare(log, need); tries++) {
+        while (!log_find_spare(log, need) && awaits_helper_for_space(log, need))
+            wait_for_helper(log);
+        if (log_find_spare(log, need))
+            break;
         if (!log->is_spare_coming && may_try_to_make(log)) {
             log_free_space_for_block(log, need);
             log_ask_for_spare(log, need);
         }
-        while (log->is_spare_coming) {
-            log_hurry_helper(log, log->segments.len > 0);
-            mailbox_wait(log->box, 0);
-            log_take_mail(log);
-        }
+        while (log->is_spare_coming)
+            wait_for_helper(log);
     }
     log->awaited_spare_bytes = 0;
 }
