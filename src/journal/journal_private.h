@@ -155,6 +155,7 @@ struct JournalStore {
     bool syncs_always;
     AtomicCount is_hurried;
     AtomicCount moved_records, moved_bytes, index_bytes;
+    AtomicCount fill_readers;              /* of snapshots that followers are being sent */
     AtomicCount packed_bytes, frame_bytes; /* records that were compressed; what they take */
     AtomicCount pack_asks;                 /* groups want compression that did not before */
     AtomicCount rest_head; /* of the log, when nothing was left to do; 0 = something is */
@@ -251,6 +252,7 @@ typedef struct CleanOrder {
     uint64_t from_segment, to_segment, floor_segment; /* else */
     uint64_t bytes_max;                               /* of log that it may take */
     bool uses_reserve;
+    bool ends_snapshots; /* nothing is moved: replica_end_snapshots */
 } CleanOrder;
 /* done: move says what was done; borrowed. */
 CleanRound *clean_round_begin(JournalStore *store, const CleanOrder *order,

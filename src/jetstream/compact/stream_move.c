@@ -4,6 +4,7 @@
 #include "io/clock.h"
 #include "jetstream/compact/stream_move_private.h"
 #include "jetstream/message/stream_index.h"
+#include "store/log/log_space.h"
 
 enum {
     SLICE_LOOK = 16, /* messages between two looks at the clock */
@@ -51,6 +52,12 @@ void stream_move_append(StreamMove *self, const Record *draft) {
     GroupMove *move = self->move;
     ProposalContext context = {.kind = PROPOSED_MOVED};
     size_t bytes = record_bytes(draft);
+    /* Checkpoints and other writers take room while a piece is read. */
+    if (move->kind == MOVE_OUT &&
+        log_room(journal_log(self->stream->js->journal)) < move->room_min) {
+        self->has_failed = true;
+        return;
+    }
     move->bytes += bytes;
     move->entries++;
     move->bytes_left -= bytes < move->bytes_left ? bytes : move->bytes_left;

@@ -26,23 +26,39 @@ bool cleaner_awaits_checkpoints(const Cleaner *cleaner, const Look *seen, bool i
     return seen->emptied || seen->recent_share < 10 * (uint64_t)live_percent_max(cleaner, is_low);
 }
 
-/* Moving adds a head to each record, and pads each stream's last block. So a round may gain
- * nothing. Then neither its output nor segments that are as dense as its input are cleaned. */
+static LogSegment sum_of_order(const Cleaner *cleaner) {
+    const CleanOrder *order = &cleaner->order;
+    LogSegment sum = {0}, segment;
+
+    for (size_t i = 0; i < order->count; i++)
+        if (log_segment_at(cleaner->store->log, order->segments[i], &segment) &&
+            segment.number == order->segments[i]) {
+            sum.bytes += segment.bytes;
+            sum.live += segment.live;
+        }
+    return sum;
+}
+
+/* Moving gives each record a head and a new place in the index, and pads each stream's last block.
+ * So a round may gain nothing. Then neither its output nor segments that are as dense as its input
+ * are cleaned. */
 void cleaner_note_reclaimed(Cleaner *cleaner, const GroupMove *move) {
     const Log *log = cleaner->store->log;
     Reclaim *reclaim = &cleaner->reclaim;
     const uint64_t too_much = reclaim->bytes / 100 * (CLEAN_LIVE_PERCENT_MAX + 1);
     const uint64_t taken =
         least(move->bytes + move->entries * BLOCK_ALIGN, log_bytes_after(log, reclaim->head));
+    const uint64_t with_index = move->bytes + move->records * sizeof(LogPosition);
     LogSegment segment;
 
     reclaim->checkpoints = CLEAN_CHECKPOINTS;
-    if (move->is_cut_short)
+    /* During the pause the cleaner counts as unable to gain anything, so the store may be full. */
+    if (move->is_cut_short && sum_of_order(cleaner).live >= reclaim->live)
         reclaim->retry_ns = clock_mono_ns() + cleaner->interval_ns;
     store_space_end_round(cleaner->store->space,
                           move->is_cut_short ? 0 : minus_or_zero(reclaim->bytes, taken));
-    if (move->bytes > too_much)
-        reclaim->dense_percent = (unsigned)(reclaim->live * CLEAN_LIVE_PERCENT_MAX / move->bytes);
+    if (with_index > too_much)
+        reclaim->dense_percent = (unsigned)(reclaim->live * CLEAN_LIVE_PERCENT_MAX / with_index);
     for (uint64_t n = log_position_segment(reclaim->head);
          taken > too_much && log_segment_at(log, n, &segment); n = segment.number + 1)
         (void)cleaner_note_tried(cleaner, &segment);
@@ -64,17 +80,18 @@ static void grant_checkpoints(Cleaner *cleaner, const Look *seen, bool is_low) {
     if (checkpointer_failures(store->checkpointer) > 1 && reclaim->checkpoints > 1)
         reclaim->checkpoints = 1;
     reclaim->waste = least(reclaim->waste, waste);
+    reclaim->has_ended_snapshots &= is_low;
     reclaim->was_low = is_low;
     reclaim->was_full = is_full;
 }
 
-/* Tiny records grow by a tenth or more when they move, and the reserve does not cover that for a
- * large segment. One that may not fit is left to the shortener. */
+/* Tiny records and their index grow when they move, and the reserve does not cover that for a large
+ * segment. One that may not fit is left to the shortener, which keeps the same margin. */
 static void choose_one(Cleaner *cleaner, unsigned percent, uint64_t room, uint64_t usual_bytes) {
     const CleanOrder *order = &cleaner->order;
     cleaner_choose(cleaner, percent, 1, room);
     if (order->count && log_size_of(cleaner->store->log, order->segments[0]) > usual_bytes)
-        cleaner_choose(cleaner, percent, 1, room / 5 * 4);
+        cleaner_choose(cleaner, percent, 1, room / 3 * 2);
 }
 
 /* The reserve is for one segment at a time, and only when nothing else brings room: a round that
@@ -89,7 +106,6 @@ static void begin_reclaiming(Cleaner *cleaner, const Look *seen, bool is_low) {
     const uint64_t live_max = cleaner_live_bytes_max(store);
     const uint64_t unreserved = store_space_for_moves(store->space);
     const unsigned percent = live_percent_max(cleaner, is_low);
-    LogSegment segment;
 
     if (room + coming >= budget.tight || clock_mono_ns() < reclaim->retry_ns)
         return;
@@ -99,18 +115,33 @@ static void begin_reclaiming(Cleaner *cleaner, const Look *seen, bool is_low) {
                        least(unreserved, live_max));
     else if (!is_low || coming)
         return;
-    reclaim->bytes = reclaim->live = 0;
-    for (size_t i = 0; i < cleaner->order.count; i++)
-        if (log_segment_at(store->log, cleaner->order.segments[i], &segment)) {
-            reclaim->bytes += segment.bytes;
-            reclaim->live += segment.live;
-        }
+    const LogSegment sum = sum_of_order(cleaner);
+    reclaim->bytes = sum.bytes;
+    reclaim->live = sum.live;
     reclaim->head = log_head(store->log);
     store_space_begin_round(store->space, reclaim->live);
     cleaner->order.uses_reserve = true;
     cleaner->order.bytes_max = usable;
     if (cleaner_begin_round(cleaner))
         cleaner->is_shortening = false;
+}
+
+/* A snapshot that is sent to a follower holds the messages that were removed since it was taken,
+ * and they pin their segments. It gives way before publishes are refused, and before rounds that
+ * free nothing use up the reserve. */
+static bool end_snapshots(Cleaner *cleaner) {
+    if (cleaner->reclaim.has_ended_snapshots || !atomic_count_get(&cleaner->store->fill_readers))
+        return false;
+    cleaner->reclaim.has_ended_snapshots = true;
+    cleaner->reclaim.checkpoints = CLEAN_CHECKPOINTS;
+    cleaner->order = (CleanOrder){.ends_snapshots = true};
+    return cleaner_begin_round(cleaner);
+}
+
+/* A round that empties its segments leaves about as much room as it found. */
+static bool has_lost_room(const Cleaner *cleaner, const Look *seen) {
+    const JournalStore *store = cleaner->store;
+    return log_room(store->log) + seen->emptied < store_space_budget(store->space).follow;
 }
 
 /* The last resort. False: it has nothing to do either. */
@@ -142,6 +173,8 @@ bool cleaner_make_room(Cleaner *cleaner, bool is_low) {
 
     cleaner_look(cleaner, &seen);
     grant_checkpoints(cleaner, &seen, is_low);
+    if (!cleaner->round && is_low && has_lost_room(cleaner, &seen) && end_snapshots(cleaner))
+        return true;
     if (!cleaner->round)
         begin_reclaiming(cleaner, &seen, is_low);
     const bool is_wanted = cleaner->round
@@ -157,5 +190,6 @@ bool cleaner_make_room(Cleaner *cleaner, bool is_low) {
     /* The log recycles a moment after the checkpoint. */
     if (seen.emptied && now_ns - reclaim->active_ns < cleaner->interval_ns)
         return true;
-    return is_low && !log_is_contended(cleaner->store->log) && shorten(cleaner);
+    return is_low &&
+           (end_snapshots(cleaner) || (!log_is_contended(cleaner->store->log) && shorten(cleaner)));
 }

@@ -7,6 +7,7 @@
 #include "journal/group_share.h"
 #include "journal/journal_private.h"
 #include "journal/maintenance/cleaner_private.h"
+#include "journal/raft/replica_private.h"
 #include "store/log/log_space.h"
 
 enum {
@@ -78,6 +79,11 @@ static uint64_t usual_piece_bytes(const JournalStore *store, const GroupMove *mo
                  move->entry_bytes);
 }
 
+static uint64_t room_min_of(const JournalStore *store, const CleanOrder *order) {
+    const SpaceBudget budget = store_space_budget(store->space);
+    return order->uses_reserve ? budget.last : budget.move;
+}
+
 CleanRound *clean_round_begin(JournalStore *store, const CleanOrder *order,
                               void (*done)(void *cookie, const GroupMove *move), void *cookie) {
     CleanRound *round = mem_zalloc(sizeof *round);
@@ -85,19 +91,18 @@ CleanRound *clean_round_begin(JournalStore *store, const CleanOrder *order,
     round->order = *order;
     round->done = done;
     round->cookie = cookie;
-    round->move =
-        (GroupMove){.kind = order->kind,
-                    .from_segment = order->from_segment,
-                    .to_segment = order->to_segment,
-                    .floor_segment = order->floor_segment,
-                    .segments = round->order.segments,
-                    .segment_count = order->count,
-                    .from_offset = order->from_offset,
-                    .counted = order->counted,
-                    .bytes_left = order->bytes_max,
-                    .room_min = order->uses_reserve ? 0 : store_space_budget(store->space).move,
-                    .entry_bytes = entry_bytes_max(store),
-                    .done = on_moved};
+    round->move = (GroupMove){.kind = order->kind,
+                              .from_segment = order->from_segment,
+                              .to_segment = order->to_segment,
+                              .floor_segment = order->floor_segment,
+                              .segments = round->order.segments,
+                              .segment_count = order->count,
+                              .from_offset = order->from_offset,
+                              .counted = order->counted,
+                              .bytes_left = order->bytes_max,
+                              .room_min = room_min_of(store, order),
+                              .entry_bytes = entry_bytes_max(store),
+                              .done = on_moved};
     task_init(&round->task, run_some);
     timer_init(&round->timer, on_timer);
     round->move.piece_bytes = usual_piece_bytes(store, &round->move);
@@ -168,6 +173,11 @@ static void run_some(Task *task) {
         JournalGroup *group = round->groups.at[round->next++];
         if (group == NULL)
             continue;
+        if (round->order.ends_snapshots) {
+            if (group->replica)
+                replica_end_snapshots(group->replica);
+            continue;
+        }
         round->is_moving = group->ops->move(group, &round->move);
         if (round->is_moving)
             return; /* goes on in on_moved */
@@ -188,7 +198,9 @@ static uint64_t share_of_growth(const JournalStore *store, const GroupMove *move
 
 static uint64_t next_piece_bytes(const JournalStore *store, const GroupMove *move, uint64_t last) {
     const uint64_t usual = usual_piece_bytes(store, move);
-    const uint64_t max = ROUND_PIECE_ENTRIES_MAX * move->entry_bytes;
+    /* A piece is one block, and a tight log has no room for a much larger one in one file. */
+    const uint64_t max = clamp(store_space_budget(store->space).segment, move->entry_bytes,
+                               ROUND_PIECE_ENTRIES_MAX * move->entry_bytes);
 
     if (move->kind != MOVE_OUT)
         return usual;

@@ -296,7 +296,8 @@ static void on_round_done(void *cookie, const GroupMove *move) {
 }
 
 bool cleaner_begin_round(Cleaner *cleaner) {
-    if (cleaner->order.kind == MOVE_OUT && cleaner->order.count == 0)
+    const CleanOrder *order = &cleaner->order;
+    if (order->kind == MOVE_OUT && order->count == 0 && !order->ends_snapshots)
         return false;
     cleaner->round = clean_round_begin(cleaner->store, &cleaner->order, on_round_done, cleaner);
     return true;

@@ -23,11 +23,12 @@ typedef struct Reclaim {
     unsigned checkpoints;   /* that may still give something up */
     uint64_t waste;         /* the least since they were granted */
     uint64_t active_ns;     /* when the last of them was asked for */
-    uint64_t retry_ns;      /* no round before: the last one did not come to its end */
+    uint64_t retry_ns;      /* no round before: the last one was cut short without effect */
     uint64_t bytes, live;   /* of the segments of the round */
     LogPosition head;       /* when it began */
     unsigned dense_percent; /* segments that are so live were no smaller once moved; 0 = none */
     bool was_low, was_full;
+    bool has_ended_snapshots; /* since publishes began to wait */
 } Reclaim;
 
 struct Cleaner {

@@ -431,7 +431,11 @@ static void tick(Replica *replica) {
     replica->is_tick_due = false;
     replica_pace_on_tick(replica);
     let_old_go(replica);
-    replica_forget(replica, log_floor(replica->journal->store->log));
+    const Log *log = replica->journal->store->log;
+    replica_forget(replica, log_floor(log));
+    /* A snapshot transfer can fill the rest of a small volume before let_old_go looks again. */
+    if (replica_is_being_filled(replica) && log_room(log) < log_bytes_used(log))
+        replica_consider_reappend(replica);
     if (replica->reappend_next)
         replica_continue_reappend(replica);
     if (!can_go_on(replica))

@@ -140,6 +140,8 @@ void fill_sender_on_ask(Replica *replica, const ConsensusMessage *ask);
 void fill_sender_on_ack(Replica *replica, const ConsensusMessage *ack);
 void fill_senders_wake(Replica *replica);
 void fill_senders_free(Replica *replica);
+/* The snapshots that it sends release their records. The followers go on with newer ones. */
+void replica_end_snapshots(Replica *replica);
 bool replica_is_filling(const Replica *replica, uint64_t member);
 /* Late followers need the log from here on; 0: none does, or it would take too much space. */
 LogPosition replica_retained_floor(Replica *replica);

@@ -49,8 +49,10 @@ static void drop_chunks(FillSender *sender, uint64_t below) {
 }
 
 static void close_reader(FillSender *sender) {
-    if (sender->reader)
-        sender->replica->group->ops->fill->close(sender->reader);
+    if (!sender->reader)
+        return;
+    sender->replica->group->ops->fill->close(sender->reader);
+    (void)atomic_count_sub(&sender->replica->journal->store->fill_readers, 1);
     sender->reader = NULL;
 }
 
@@ -93,6 +95,16 @@ static void reject(Replica *replica, uint64_t to, uint64_t request) {
     replica_send_aside(replica, MESSAGE_FILL_CHUNK, message, NULL);
 }
 
+void replica_end_snapshots(Replica *replica) {
+    for (size_t i = replica->fills.senders.len; i-- > 0;) {
+        FillSender *sender = replica->fills.senders.at[i];
+        if (!sender->reader)
+            continue;
+        reject(replica, sender->to, sender->request);
+        sender_free(sender);
+    }
+}
+
 static void send(const FillSender *sender, Shared *chunk) {
     const ConsensusMessage message = {
         .to = sender->to,
@@ -119,8 +131,10 @@ static Status take_snapshot(FillSender *sender) {
     sender->index_term = replica->applied_term;
     replica_members_at(replica, sender->index, &sender->members);
     group->ops->give(group, &sender->state);
-    if (group->ops->fill)
+    if (group->ops->fill) {
         sender->reader = group->ops->fill->open(group, sender->position, &sender->task);
+        (void)atomic_count_add(&replica->journal->store->fill_readers, 1);
+    }
     return OK;
 }
 
