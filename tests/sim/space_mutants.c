@@ -1,5 +1,6 @@
 #include "space_mutants.h"
 
+#include "journal/raft/replica_private.h"
 #include "journal/store_space.h"
 #include "rig/wrap.h"
 #include "store/log/log_private.h"
@@ -16,6 +17,7 @@ const SpaceMutant space_mutants[SPACE_MUTATIONS] = {
     [KEEP_OLD_SNAPSHOT] = {"a full follower keeps to its old snapshot", 29},
     [COUNT_ON_SILENT_FOLLOWER] = {"a leader counts on a silent follower's room", 39},
     [KEEP_HEADROOM] = {"waiting publishes never get the headroom", 34},
+    [HOLD_FOR_SNAPSHOTS] = {"snapshot transfers never give way", 38},
 };
 
 SpaceMutation space_mutation;
@@ -33,4 +35,9 @@ WRAP(void, log_free_space_for_block, Log *log, uint64_t bytes) {
 
 WRAP(bool, log_is_contended, const Log *log) {
     return space_mutation != IGNORE_CONTENTION && __real_log_is_contended(log);
+}
+
+WRAP(void, replica_end_snapshots, Replica *replica) {
+    if (space_mutation != HOLD_FOR_SNAPSHOTS)
+        __real_replica_end_snapshots(replica);
 }

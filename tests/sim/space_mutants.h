@@ -15,6 +15,7 @@ typedef enum SpaceMutation {
     KEEP_OLD_SNAPSHOT,
     COUNT_ON_SILENT_FOLLOWER,
     KEEP_HEADROOM,
+    HOLD_FOR_SNAPSHOTS,
     SPACE_MUTATIONS
 } SpaceMutation;
 

@@ -321,6 +321,7 @@ static void a_needed_follower_has_no_room(void) {
     const unsigned full = (client_leader() + 1) % world.count, away = (full + 1) % world.count;
     client_expect(REFUSAL_IS_REPEATED, "writes resume when the follower has room");
     server_end(full, END_STOP);
+    world.servers[full].is_kept_down = true;
     server_leave_free(full, 0);
     server_end(away, END_KILL);
     world.servers[away].is_kept_down = true;
@@ -371,6 +372,30 @@ static void a_follower_cannot_save_its_snapshot(void) {
     machine_enter(late);
     disk_sim_freeze(NULL);
     check_that_writes_resume();
+}
+
+static bool is_snapshot_sent(void) {
+    for (unsigned n = 0; n < world.count; n++)
+        if (world.servers[n].is_up && atomic_count_get(&world.servers[n].store->fill_readers))
+            return true;
+    return false;
+}
+
+/* The leader's snapshot holds the values that are overwritten, and its follower has gone. */
+static void a_snapshot_transfer_stalls(void) {
+    const unsigned late = pick(world.count);
+
+    leave_behind(late, limit_bytes() - percent_of_volume(pick(10)));
+    server_start(late);
+    for (const uint64_t until_ms = world.now_ms + SETTLE_MS; !is_snapshot_sent(); world_step(1))
+        if (world.now_ms > until_ms)
+            seed_fail("the follower gets no snapshot; %s", server_describe(late));
+    server_end(late, END_KILL);
+    world.servers[late].is_kept_down = true;
+    client_expect(REFUSAL_FAILS, "data within the limit is overwritten beside a snapshot transfer");
+    overwrite(percent_of_volume(60));
+    client_drain();
+    server_start(late);
 }
 
 /* As release 0.3.0 or a larger volume leave a store: it is not cleaned, and has such segments. */
@@ -513,6 +538,8 @@ static void run(void) {
         cleaning_gains_nothing();
     else if (seed_now % SEEDS_OF_ALL_RUNS == 36)
         fill_beside_another_program(40 * 1000);
+    else if (seed_now % SEEDS_OF_ALL_RUNS == 38)
+        a_snapshot_transfer_stalls();
     else if (digit == 7 && world.scale > 1)
         a_segment_barely_fits(seed_now / 10 % 2);
     else
@@ -527,6 +554,16 @@ static bool run_seed(uint64_t seed, bool is_telling, char *out_problem, size_t p
 
 static void the_rules_for_space_hold(void **state) {
     seeds_check(run_seed);
+}
+
+static void seeds_that_found_faults_pass(void **state) {
+    static const uint64_t seeds[] = {995,  1217, 2219, 2337, 2642, 2715, 3219,
+                                     3480, 4168, 4878, 5207, 6568, 8358};
+    char problem[PROBLEM_BYTES];
+
+    for (size_t i = 0; i < sizeof seeds / sizeof *seeds; i++)
+        if (!run_seed(seeds[i], false, problem, sizeof problem))
+            fail_msg("seed %" PRIu64 ": %s", seeds[i], problem);
 }
 
 /* By a seed that passes without it. */
@@ -556,10 +593,13 @@ static bool are_mutations_caught(const char *part) {
 }
 
 int main(int argc, char **argv) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(the_rules_for_space_hold)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(the_rules_for_space_hold),
+                                       cmocka_unit_test(seeds_that_found_faults_pass)};
 
     if (argc > 1 && strcmp(argv[1], "mutations") == 0)
         return !are_mutations_caught(argc > 2 ? argv[2] : "");
     seeds_read(argc, argv, SEEDS);
+    if (argc > 1)
+        cmocka_set_test_filter("the_rules_for_space_hold");
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -177,6 +177,7 @@ void server_start(unsigned n) {
     SpaceServer *server = &world.servers[n];
     const unsigned workers = 1 + pick(2);
 
+    ASSERT(!server->is_up);
     machine_enter(n);
     seed_tell("n%u starts with %u workers\n", n, workers);
     set_capacity(server);
