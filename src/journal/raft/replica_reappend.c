@@ -15,20 +15,27 @@ static bool is_durable(const Replica *replica) {
     return last > replica->group->index_applied && replica_place_of(replica, last)->place;
 }
 
+static uint64_t bytes_from(const Replica *replica, uint64_t first) {
+    uint64_t bytes = 0;
+    for (uint64_t index = replica_tail_last(&replica->tail); index >= first; index--)
+        bytes += replica_place_of(replica, index)->bytes;
+    return bytes;
+}
+
+static bool fits(const JournalStore *store, uint64_t bytes) {
+    return bytes + store_space_budget(store->space).deletion < log_room(store->log);
+}
+
 /* A small volume is full long before the usual limit. There the entries move as soon as they are a
  * small part of the log that they hold, and fit. */
 static bool holds_too_much(const Replica *replica, uint64_t held) {
     const JournalStore *store = replica->journal->store;
     if (held > HELD_CHECKPOINTS_MAX * store->checkpoint_bytes)
         return true;
-    const SpaceBudget budget = store_space_budget(store->space);
-    if (held <= budget.tight || held <= log_room(store->log))
+    if (held <= store_space_budget(store->space).tight || held <= log_room(store->log))
         return false;
-    uint64_t bytes = 0;
-    for (uint64_t index = replica_tail_last(&replica->tail); index > replica->group->index_applied;
-         index--)
-        bytes += replica_place_of(replica, index)->bytes;
-    return bytes < held / 2 && bytes + budget.deletion < log_room(store->log);
+    const uint64_t bytes = bytes_from(replica, replica->group->index_applied + 1);
+    return bytes < held / 2 && fits(store, bytes);
 }
 
 void replica_consider_reappend(Replica *replica) {
@@ -52,9 +59,14 @@ static void on_fetched(Replica *replica, Status status) {
 }
 
 void replica_continue_reappend(Replica *replica) {
+    const JournalStore *store = replica->journal->store;
     size_t bytes = 0;
     if (replica->reappend_next <= replica->group->index_applied)
         replica->reappend_next = 0; /* it did not have to wait any longer */
+    /* Others take room while the entries are read. */
+    if (replica->reappend_next && log_is_tight(store->log) &&
+        !fits(store, bytes_from(replica, replica->reappend_next)))
+        replica->reappend_next = 0;
     while (replica->reappend_next && bytes < PIECE_BYTES && !replica->reappend_fetch) {
         Record record;
         Shared *owner;
