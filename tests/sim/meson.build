@@ -128,7 +128,7 @@ if has_clusters
 
   space_calls = ['thread_start', 'thread_join', 'mailbox_wait', 'space_budget', 'log_submit']
   space_calls += ['store_space_admits', 'log_free_space_for_block', 'log_is_contended']
-  space_calls += ['replica_end_snapshots']
+  space_calls += ['replica_end_snapshots', 'thread_cpu_wait_ns']
   space_sim_test = executable(
     'space_sim_test',
     'space_sim_test.c',

@@ -558,7 +558,7 @@ static void the_rules_for_space_hold(void **state) {
 
 static void seeds_that_found_faults_pass(void **state) {
     static const uint64_t seeds[] = {995,  1217, 2219, 2337, 2642, 2715, 3219,
-                                     3480, 4168, 4878, 5207, 6568, 8358};
+                                     3480, 4168, 4878, 5207, 6298, 6568, 8358};
     char problem[PROBLEM_BYTES];
 
     for (size_t i = 0; i < sizeof seeds / sizeof *seeds; i++)

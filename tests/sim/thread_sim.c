@@ -112,6 +112,11 @@ WRAP(Status, thread_start, const char *name, void (*run)(void *cookie), void *co
 }
 
 /* A thread that joins another one stays ready, and comes after it in the list. */
+/* The load of the real machine would set the pace of cleaning, and change what a seed does. */
+WRAP(uint64_t, thread_cpu_wait_ns, void) {
+    return 0;
+}
+
 WRAP(void, thread_join, Thread *thread) {
     Threads *all = &threads[machine_entered()];
 
