@@ -22,11 +22,11 @@ static const ReplicaHeard *heard_of(const Replica *replica, uint64_t member) {
     return &just_now;
 }
 
-static bool lacks_room(Replica *replica, size_t bytes);
+static bool lacks_room(Replica *replica, const ConsensusMessage *append, size_t bytes);
 
-bool replica_lacks_room(Replica *replica, size_t bytes) {
+bool replica_lacks_room(Replica *replica, const ConsensusMessage *append, size_t bytes) {
     append_bytes = bytes;
-    return lacks_room(replica, bytes);
+    return lacks_room(replica, append, bytes);
 }
 
 #define replica_heard_of   heard_of
