@@ -66,6 +66,7 @@ void fault_take_account(unsigned n) {
 static void give_account_back(unsigned n) {
     SimServer *server = &world.servers[n];
     server->has_lost_account = false;
+    server->account_returns++;
     if (!server->is_up)
         return;
     server_enable_account(n, true);

@@ -37,9 +37,10 @@ struct ObjectRequest {
     Progress state;
     ObjectStatus status;
     unsigned via, key;
-    HistoryOp *op;         /* NULL: it concerns the bucket */
-    uint64_t last_seq;     /* of the bucket's newest replica, at its answer */
-    uint64_t unsure_since; /* its answer, while a start may still find its entry; else 0 */
+    unsigned account_returns; /* of that server, when it began */
+    HistoryOp *op;            /* NULL: it concerns the bucket */
+    uint64_t last_seq;        /* of the bucket's newest replica, at its answer */
+    uint64_t unsure_since;    /* its answer, while a start may still find its entry; else 0 */
     bool is_read, is_write, may_be_stale;
     ObjectAccess access;
     Arena *arena;
@@ -111,6 +112,7 @@ static ObjectRequest *begin(unsigned via, const char *what) {
 
     *request = (ObjectRequest){.state = OPEN,
                                .via = via,
+                               .account_returns = world.servers[via].account_returns,
                                .arena = arena_new_small(),
                                .access = {port->home->jetstream, bus_account(port->home->bus, 0),
                                           port, .bucket = LIT("b")}};
@@ -186,9 +188,15 @@ static bool end(ObjectRequest *request, ObjectResult result) {
     return true;
 }
 
+/* At some time since the request began. */
+static bool has_lacked_account(const ObjectRequest *request) {
+    const SimServer *server = &world.servers[request->via];
+    return server->has_lost_account || server->account_returns != request->account_returns;
+}
+
 static bool is_not_done(const ObjectRequest *request) {
     return request->status == OBJECT_NOT_DONE ||
-           (request->status == OBJECT_UNSUPPORTED && world.servers[request->via].has_lost_account);
+           (request->status == OBJECT_UNSUPPORTED && has_lacked_account(request));
 }
 
 /* It has changed nothing, and says nothing of the key. */

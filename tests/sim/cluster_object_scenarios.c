@@ -455,6 +455,15 @@ static void repeated_creation_overtakes_its_inbox(void) {
     buf_done(&config);
 }
 
+static void refusal_arrives_after_the_account_is_back(void) {
+    begin_bucket(3);
+    fault_take_account(0);
+    const ObjectRequest *get = objects_get(0, 0);
+    fault_heal(0);
+    objects_expect(get, OBJECT_UNSUPPORTED);
+    finish();
+}
+
 const ClusterScenario cluster_object_scenarios[] = {
     {"objects_meet_faults", cluster_run_objects},
     {"objects_meet_anything", cluster_run_with_objects},
@@ -478,5 +487,6 @@ const ClusterScenario cluster_object_scenarios[] = {
     SCENARIO(tags_meet_an_update),
     SCENARIO(update_overtakes_its_inbox),
     SCENARIO(repeated_creation_overtakes_its_inbox),
+    SCENARIO(refusal_arrives_after_the_account_is_back),
     {0},
 };

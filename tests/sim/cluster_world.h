@@ -14,8 +14,9 @@ typedef struct SimServer {
     bool are_jobs_stalled; /* the log goes on, but no read, checkpoint or other file ends */
     uint64_t disk_ms;      /* a write takes so long; 0: a few rounds */
     bool starts_without_account;
-    bool has_lost_account; /* the same by a fault, until it is healed */
-    bool has_no_clients;   /* their requests go nowhere */
+    bool has_lost_account;    /* the same by a fault, until it is healed */
+    unsigned account_returns; /* how often that was healed */
+    bool has_no_clients;      /* their requests go nowhere */
     unsigned starts;
     Worker **all;
     LogPosition last_block_at;
