@@ -375,6 +375,26 @@ static void healed_store_restarts_at_once(void) {
     cluster_finish();
 }
 
+/* Its replica of that stream is made only when the account returns, and has forgotten nothing. */
+static void healed_store_lacks_the_account_of_a_new_stream(void) {
+    begin(3);
+    back_up(b);
+    server_end(b, END_KILL);
+    fault_restore(b);
+    server_start(b);
+    watch_until_settled(SETTLE_MS);
+    Book *later = client_new_book(BOOK_LOG, 3);
+    world.servers[b].is_paused = true; /* it gets a replica, and applies that too late */
+    (void)client_create(a, later);
+    world_run(RETRY_MS);
+    world.servers[b].is_paused = false;
+    fault_take_account(b);
+    world_run(ELECTIONS_MS);
+    fault_heal(b);
+    publish_within(a, later, SETTLE_MS);
+    cluster_finish();
+}
+
 static void rot_if_index_file(const char *path) {
     if (strstr(path, "/idx/"))
         file_rot(path);
@@ -734,6 +754,7 @@ const ClusterScenario cluster_loss_scenarios[] = {
     SCENARIO(store_forgets_before_its_checkpoint),
     SCENARIO(store_forgets_before_its_witness_file),
     SCENARIO(healed_store_restarts_at_once),
+    SCENARIO(healed_store_lacks_the_account_of_a_new_stream),
     SCENARIO(replica_starts_with_a_message_beyond_repair),
     SCENARIO(replica_restarts_with_a_message_beyond_repair),
     SCENARIO(first_snapshot_rots_with_its_index_file),

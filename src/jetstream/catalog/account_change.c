@@ -12,7 +12,7 @@ typedef struct AccountMail {
     uint32_t group;
     size_t account;   /* the system account: the stream is parked */
     Buf name, former; /* of the accounts */
-    bool was_parked;
+    bool was_parked, is_new;
     int64_t created_ns;
     StreamConfig *config, *origin;
     Assignment assignment;
@@ -31,7 +31,7 @@ static void change(Stream *stream, Account *account, Slice former) {
 /* What catalog_start has left out for a parked stream. */
 static void start_parked(Stream *stream, const AccountMail *news) {
     if (news->own)
-        stream_assign(stream, &news->assignment, news->own, news->origin, true);
+        stream_assign(stream, &news->assignment, news->own, news->origin, !news->is_new);
     if (stream->group.replica || stream->is_started)
         return;
     stream_subscribe_in_steps(stream);
@@ -72,6 +72,7 @@ static void tell_home(Catalog *catalog, const Asset *asset, const Asset *former)
         .group = asset->group,
         .account = index_of_account(asset),
         .was_parked = !former->account,
+        .is_new = asset->is_new,
         .created_ns = asset->created_ns,
         .config = stream_config_copy(asset->config),
         .origin = asset->origin ? stream_config_copy(asset->origin) : NULL,

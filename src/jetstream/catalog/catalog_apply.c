@@ -74,6 +74,7 @@ static void apply_create(const Applied *applied, Asset *asset, const AssetFacts 
     write_again(applied, config);
     asset = catalog_add_asset(catalog, key, facts, config);
     if (catalog->is_started) {
+        asset->is_new = true; /* a damaged catalog has got a snapshot from after the start */
         bucket_log_public(asset_account(asset), config, NULL);
         catalog_tell_added(catalog, asset, applied->call);
     } else {

@@ -98,6 +98,7 @@ typedef struct Asset {
     struct ReplicaReports *reports; /* repair.c; may be NULL */
     uint32_t spared; /* the server whose last tenth the move must leave free; 0: none */
     TakenBack taken_back;
+    bool is_new; /* an entry has created it since the start, so the store had no replica of it */
     /* While it is hidden (restore_report.h). */
     bool is_being_read;   /* this server takes its archive */
     ApiCall *verdict;     /* it has taken all: the call that waits; may be NULL */

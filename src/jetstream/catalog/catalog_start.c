@@ -40,7 +40,7 @@ static void start_stream(Catalog *catalog, const Asset *asset) {
         return;
     jetstream_find(stream->js, stream->account, asset->config->name)->stream = stream;
     if (own)
-        stream_assign(stream, &asset->assignment, own, asset->origin, true);
+        stream_assign(stream, &asset->assignment, own, asset->origin, !asset->is_new);
     if (catalog->js->options->archives || stream->group.replica) /* it starts when it leads */
         return;
     if (!stream->is_started) /* else a transfer has parked it while it ran */
