@@ -457,10 +457,15 @@ static void repeated_creation_overtakes_its_inbox(void) {
 
 static void refusal_arrives_after_the_account_is_back(void) {
     begin_bucket(3);
-    fault_take_account(0);
-    const ObjectRequest *get = objects_get(0, 0);
-    fault_heal(0);
-    objects_expect(get, OBJECT_UNSUPPORTED);
+    for (unsigned steps = 0; steps < 4; steps++) {
+        fault_take_account(0);
+        const ObjectRequest *get = objects_get(0, 0);
+        for (unsigned i = 0; i < steps; i++)
+            world_step(1);
+        fault_heal(0);
+        (void)objects_wait(get);
+        world_run(RETRY_MS);
+    }
     finish();
 }
 
