@@ -1,12 +1,15 @@
-"""Findings: each kind is brought about, shown alike by status, /clusterz and /metrics, and mended."""
+"""Findings: each kind is brought about, shown alike by status, /clusterz and /metrics, and mended.
+With --console, Chromium reads each in the console too."""
 
 import contextlib
+import json
 import os
 import re
 import shlex
 import signal
 import subprocess
 import tempfile
+import threading
 import time
 from pathlib import Path
 
@@ -43,6 +46,7 @@ class Site:
         for member in self.cluster:
             member.routes = [other.route for other in self.cluster]
             member.more += f'server_tags: ["on:{member.name}"]\n'
+        self.n1.more += "console: on\n" if context.has_console else ""
         self.n3.more += f"websocket {{ host: 127.0.0.1, port: -1, tls {{ {self.certs.block()} }} }}\n"
         self.store = f"{self.n3.dir}/store"
         stack.enter_context(volume(self.store, 400 * MIB))
@@ -232,9 +236,20 @@ def a_key_ends(site):
 def the_memory_fills(site):
     configure(site.wire, "CREATE", "KV_b", 1, ON_N3, subjects=["$KV.b.>"], storage="memory", **BUCKET)
     steps = (puts(range(at, at + 1000)) for at in range(0, 10**6, 1000))
-    while "memory_filling" not in listed(site.n3):
-        assert not publish_all(site.n3.port, next(steps))[1]
+    seen = threading.Event()
+
+    def stay_above_the_level():
+        """A checkpoint or freed buffers can take a server that has just reached it below it again."""
+        while not seen.is_set():
+            if "memory_filling" in listed(site.n3):
+                seen.wait(0.2)
+            else:
+                assert not publish_all(site.n3.port, next(steps))[1]
+
+    filler = threading.Thread(target=stay_above_the_level, daemon=True)
+    filler.start()
     yield "memory_filling", "of its memory of 64.0 MiB"
+    seen.set(), filler.join()
     while not publish_all(site.n3.port, next(steps))[1]:
         pass
     assert "with memory storage hold" in (yield "memory_full", "refuses new data")["next"]
@@ -259,6 +274,26 @@ def servers_stop(site):
     ask(site.wire, "STREAM.DELETE.ONE")
 
 
+@contextlib.contextmanager
+def console_of(server):
+    """Gives a function that returns the texts of the findings on the console's first page."""
+    words = ["node", ROOT / "console/tests/read-findings.js", server.monitor]
+    with subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as browser:
+
+        def read():
+            print(file=browser.stdin, flush=True)
+            return json.loads(browser.stdout.readline())
+
+        yield read
+    assert browser.returncode == 0
+
+
+def until_in_console(read, finding, text):
+    """Figures in a finding change, so this compares the words that its step begins with."""
+    step = re.match(r"[^`\d]*", finding["next"])[0]
+    until(lambda: any(each.startswith(finding["severity"]) and text in each and step in each for each in read()), read)
+
+
 def until_none(context, server):
     until(lambda: not listed(server) and not counted(server), lambda: server.get("/clusterz")["findings"])
     report = until_reported(context, server.url, "ok")
@@ -271,13 +306,19 @@ def each_finding_is_shown_everywhere_and_goes_after_its_next_step(context):
         raise Skip("needs --layer")
     with contextlib.ExitStack() as stack:
         site = Site(context, stack)
+        read_console = context.has_console and stack.enter_context(console_of(site.n1))
         until_none(context, site.n1)
         for each in ROWS:
             steps, finding = each(site), None
             with contextlib.suppress(StopIteration):
                 while True:
-                    finding = until_found(context, site.n1, *steps.send(finding))
+                    kind, text = steps.send(finding)
+                    finding = until_found(context, site.n1, kind, text)
+                    if read_console:
+                        until_in_console(read_console, finding, text)
             until_none(context, site.n1)
+            if read_console:
+                until(lambda: not read_console(), read_console)
             ask(site.wire, "STREAM.DELETE.S", wanted=lambda answer: answer.get("error", {}).get("err_code") in (None, 10059))
 
 

@@ -30,6 +30,7 @@ class Context:
     def __init__(self, binaries, kind):
         self.binaries, self.binary, self.is_ours = binaries, binaries[kind], kind == "ours"
         self.layer = binaries["layer"]
+        self.has_console = binaries["console"]
 
 
 def main():
@@ -37,9 +38,10 @@ def main():
     parser.add_argument("--ours", required=True)
     parser.add_argument("--genuine")
     parser.add_argument("--layer", help="for the tests that set clocks")
+    parser.add_argument("--console", action="store_true", help="the table of findings looks at the console too, in Chromium")
     parser.add_argument("--kind", choices=("ours", "genuine"), help="only the runs with these servers")
     options = runner.parse(parser, jobs=6)
-    options.binaries = {"ours": os.path.abspath(options.ours), "layer": options.layer}
+    options.binaries = {"ours": os.path.abspath(options.ours), "layer": options.layer, "console": options.console}
     if options.genuine:
         options.binaries["genuine"] = os.path.abspath(options.genuine)
     runner.load(HERE)

@@ -333,6 +333,12 @@ def console(context: Context) -> None:
         runner(context, "console", ["node", "console/tests/run.js", "--binary", binary])
 
 
+def console_findings(context: Context) -> None:
+    """The table of findings once more, with Chromium as a further reader."""
+    words = ["tests/cluster/run.py", "each finding is shown", "--console", _layer(context)]
+    _server_step(context, "console-findings", *words, "--ours")
+
+
 def oracle(context: Context) -> None:
     binary = _server(context, "oracle")
     if binary:
@@ -631,8 +637,8 @@ def _by_name(*steps: Step) -> dict[str, Step]:
 WITH_SERVERS = _by_name(
     *(cluster, blackbox, upgrade, examples),
     *(genuine, oracle, crash, faults, interop, operations, rolling, chaos, lives, search_lives),
-    *(s3, asan_servers, console, quick, suites, outside, tsan_servers, logins, planted),
-    *(promise_cluster, promise_blackbox, promise_s3),
+    *(s3, asan_servers, console, console_findings, quick, suites, outside, tsan_servers, logins),
+    *(planted, promise_cluster, promise_blackbox, promise_s3),
 )
 TEST_PROGRAMS = _by_name(unit, sim, releases, asan, tsan, asan_sim)
 COMPUTING = _by_name(
