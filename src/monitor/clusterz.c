@@ -130,8 +130,12 @@ static void write_single_copies(Buf *out, const Diagnosis *diagnosis) {
         buf_append_char(out, '}');
     }
     buf_append_char(out, ']');
-    if (diagnosis->single_copy_total)
-        json_add_text(out, "single_copy_remedy", LIT(SINGLE_COPY_REMEDY));
+    if (diagnosis->single_copy_total) {
+        Buf remedy = {0};
+        diagnosis_write_single_copy_remedy(&remedy, diagnosis);
+        json_add_text(out, "single_copy_remedy", buf_slice(&remedy));
+        buf_done(&remedy);
+    }
 }
 
 static void write_stream_set(Buf *out, const StreamSet *set) {

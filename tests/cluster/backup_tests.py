@@ -156,7 +156,8 @@ def a_members_backup_without_a_cluster_block_says_so_and_is_rescued(context):
             assert 'belongs to server "n3", a member of cluster "C1"' in alone.log_text()
             with Wire(alone.port) as wire, Wire(alone.port, SYSTEM) as system:
                 assert messages_of(wire, "ONE") == messages
-                ask(system, "META.RESCUE", {"quorum_needed": 1})
+                assert "run `holdwater rescue`" in alone.log_text()
+                assert "Done: " in repair(alone, "rescue --force", None)
                 for peer in "n1", "n2":
                     ask(system, "SERVER.REMOVE", {"peer": peer})
                 store(wire, "ALL", "alone")

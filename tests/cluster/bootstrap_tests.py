@@ -8,6 +8,7 @@ import tempfile
 
 from certs import Certs
 from deployment import Deployment, has_mount_namespaces
+from repair_command_tests import repair
 from replicas import administer, configure, create_filled, error_of, messages_of, until_meta, until_on, wipe
 from rig import ACCOUNTS, Cluster, healthy_cluster, store
 from run import Skip, test
@@ -168,9 +169,8 @@ def a_cluster_without_streams_yields_to_the_last_member_of_the_former_one(contex
         cluster.until_healthy()
         last.start()
         for member in lost:
-            until_unhealthy(member, "nats server cluster rescue")
-        with last.wire(is_system=True) as wire:
-            assert "error" not in wire.api("META.RESCUE", {"quorum_needed": 1})
+            until_unhealthy(member, "`holdwater rescue`")
+        assert "Done: " in repair(last, "rescue --force", None)
         assert_all_have(cluster, messages)
 
 

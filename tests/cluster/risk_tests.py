@@ -102,7 +102,8 @@ def status_follows_an_evacuation_and_the_replacement_of_a_dead_server(context):
         for member in cluster.running():
             set_option(member, 'heal_after: "1s"')
             member.reload()
-        until_shown(context, url, "degraded", "on n3 that no other server can take", "`nats server cluster peer-remove n3`")
+        until_shown(context, url, "degraded", "on n3 that no other server can take", "`nats server cluster peer-remove n3`",
+                    "If the data of n3 is lost, start it with an empty data directory")
         cluster.add("n4").start()
         until_shown(context, url, "degraded", "The vote of n3 still counts: a majority is 3 of 4", "it has no replicas")
 

@@ -97,12 +97,13 @@ def status_follows_a_cluster_from_health_to_an_outage(context):
 
         cluster["n3"].kill()
         until(lambda: cluster["n1"].get("/clusterz")["cluster"]["under_replicated"] == 30)
-        screen = until_shown(context, urls, "degraded", "30 streams under_replicated: n3 is offline", "and 27 more", "Start or reconnect n3.")
+        screen = until_shown(context, urls, "degraded", "30 streams with too few replicas: n3 is offline", "and 27 more", "Start or reconnect n3.")
         assert "away? No" in screen and len(screen.splitlines()) < 19, screen
 
         cluster["n2"].kill()
         until(lambda: cluster["n1"].get("/clusterz")["cluster"]["no_quorum"] == 30)
-        screen = until_shown(context, urls, "outage", "no majority", "30 streams no_quorum", "1 stream offline: n2 is offline", "recovery.md")
+        screen = until_shown(context, urls, "outage", "no majority", "30 streams without a majority", "1 stream offline: n2 is offline", "recovery.md")
+        assert "cannot be copied while it is offline" in screen and "Set `jetstream { min_replicas" in screen, screen
         assert screen.replace("\n", "").isprintable()
         assert not until_reported(context, urls, "outage")["may_take_server_away"]
 

@@ -199,8 +199,8 @@ static void write_missing(Buf *out, const Plan *plan) {
         buf_append_lit(out, ", which only missing servers held\n");
     }
     if (needs_rescue(plan))
-        buf_append_lit(out, "Most servers are missing. When all run, a system user has to run "
-                            "`nats server cluster rescue` and answer 1.\n");
+        buf_append_lit(out, "Most servers are missing. When all are started, run "
+                            "`holdwater rescue`.\n");
 }
 
 static void write_text(Buf *out, const Plan *plan) {

@@ -197,7 +197,7 @@ static void add_streams(Judge *judge, StreamCondition condition) {
     static const FindingKind kinds[CONDITION_HEALTHY] = {
         FINDING_STREAM_OFFLINE, FINDING_STREAM_NO_QUORUM, FINDING_STREAM_HELD,
         FINDING_STREAM_UNDER_REPLICATED};
-    const char *state = stream_condition_name(condition);
+    const char *state = stream_condition_text(condition);
     size_t left = judge->diagnosis->counts[condition];
 
     for (const StreamCause *cause = judge->diagnosis->causes[condition]; cause;
@@ -245,7 +245,7 @@ static void add_single_copies(Judge *judge) {
     }
     buf_printf(&judge->text, "%zu stream%s with one copy: ", set.count, plural(set.count));
     write_names(&judge->text, &set);
-    buf_append_lit(&judge->next, SINGLE_COPY_REMEDY);
+    diagnosis_write_single_copy_remedy(&judge->next, diagnosis);
     add(judge, FINDING_SINGLE_COPY, (AwaitedList){0});
 }
 

@@ -421,6 +421,7 @@ Diagnosis *diagnosis_new_with(const Catalog *catalog, DiagnosisQuery query, unsi
     diagnosis->arena = arena;
     diagnosis->now_ns = all.now_ns;
     diagnosis->heal_after_ns = catalog->js->options->heal_after_ns;
+    diagnosis->min_replicas = catalog->js->options->min_replicas;
     if (!catalog->members || !catalog->group.replica || catalog_is_removed(catalog)) {
         diagnosis->meta = META_NOT_JOINED;
         return diagnosis;

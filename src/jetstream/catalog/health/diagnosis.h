@@ -164,6 +164,7 @@ typedef struct Diagnosis {
     size_t single_copy_count;
     int64_t now_ns;         /* wall */
     uint64_t heal_after_ns; /* 0: never */
+    uint8_t min_replicas;   /* this server's option; 0: not set */
     /* From diagnosis_new_with. */
     StreamCause *causes[CONDITION_HEALTHY]; /* lists; they may not cover all streams */
     Risk *risks;                            /* a list, by kind */

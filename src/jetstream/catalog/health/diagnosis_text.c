@@ -34,13 +34,14 @@ static const struct {
 };
 
 static const struct {
-    const char *name, *of_one, *of_many;
+    const char *name, *attribute, *of_one, *of_many;
 } conditions[CONDITION_HEALTHY] = {
-    [CONDITION_OFFLINE] = {"offline", "is offline", "are offline"},
-    [CONDITION_NO_QUORUM] = {"no_quorum", "has NO quorum, stalled", "have NO quorum, stalled"},
-    [CONDITION_HELD] = {"held", "takes no writes", "take no writes"},
-    [CONDITION_UNDER_REPLICATED] = {"under_replicated", "is under-replicated",
-                                    "are under-replicated"},
+    [CONDITION_OFFLINE] = {"offline", "offline", "is offline", "are offline"},
+    [CONDITION_NO_QUORUM] = {"no_quorum", "without a majority", "has NO quorum, stalled",
+                             "have NO quorum, stalled"},
+    [CONDITION_HELD] = {"held", "taking no writes", "takes no writes", "take no writes"},
+    [CONDITION_UNDER_REPLICATED] = {"under_replicated", "with too few replicas",
+                                    "is under-replicated", "are under-replicated"},
 };
 
 const char *fault_name(Fault fault) {
@@ -53,6 +54,19 @@ const char *fault_text(Fault fault) {
 
 const char *stream_condition_name(StreamCondition condition) {
     return conditions[condition].name;
+}
+
+const char *stream_condition_text(StreamCondition condition) {
+    return conditions[condition].attribute;
+}
+
+void diagnosis_write_single_copy_remedy(Buf *out, const Diagnosis *diagnosis) {
+    if (diagnosis->counts[CONDITION_OFFLINE])
+        buf_append_lit(out, "A stream cannot be copied while it is offline. ");
+    buf_append_lit(out, "Run `holdwater replicate` for all of them, or `nats stream edit NAME "
+                        "--replicas 3` for one.");
+    if (diagnosis->min_replicas < 2)
+        buf_append_lit(out, " Set `jetstream { min_replicas: 3 }` for new streams.");
 }
 
 /* ---- lists of servers ---- */
@@ -178,6 +192,9 @@ static void write_server_removal(Buf *out, const Diagnosis *diagnosis, AwaitedLi
 
     if (server.len == 0 || (member && member->down_ns < RESTART_NS && !member->is_dead))
         return;
+    if (member)
+        buf_printf(out, " If the data of %.*s is lost, start it with an empty data directory.",
+                   SLICE_ARG(server));
     buf_printf(out, " If %.*s is gone for good, run `nats server cluster peer-remove ",
                SLICE_ARG(server));
     shell_word_write(out, server);

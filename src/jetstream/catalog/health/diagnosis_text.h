@@ -13,9 +13,9 @@ const char *stream_condition_name(StreamCondition condition);
 /* "is offline" */
 const char *fault_text(Fault fault);
 
-#define SINGLE_COPY_REMEDY                                                                         \
-    "Run `holdwater replicate` for all of them, or `nats stream edit NAME --replicas 3` for one. " \
-    "Set `jetstream { min_replicas: 3 }` for new streams."
+/* "without a majority", to follow "3 streams" */
+const char *stream_condition_text(StreamCondition condition);
+void diagnosis_write_single_copy_remedy(Buf *out, const Diagnosis *diagnosis);
 
 /* "n2 and n3 are offline" */
 void diagnosis_write_faults(Buf *out, AwaitedList list);

@@ -139,7 +139,7 @@ static void write_awaited(const CatalogCluster *cluster, const Neighbour *other,
         next = "Its meta leader has yet to admit this server: if that lasts, see the leader's log";
     else if (other->has_begun)
         next = "It has no meta leader to admit this server, whose store is empty. Start the other "
-               "members with their stores; if those are lost, run `nats server cluster rescue`";
+               "members with their stores; if those are lost, run `holdwater rescue`";
     buf_printf(out, "JetStream waits for a server that has %s: \"%.*s\". %s",
                other->facts.has_streams ? "streams" : "a meta group", SLICE_ARG(other->facts.name),
                next);

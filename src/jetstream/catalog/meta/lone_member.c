@@ -50,8 +50,8 @@ static bool write_trouble(const Catalog *catalog, Slice cluster, Buf *out) {
         out,
         ", but the configuration has no cluster block. Put the block back; or copy the "
         "streams into a single server's store with `holdwater backup` and `holdwater restore "
-        "--standalone`; or, if the other members are gone for good, run `nats server cluster "
-        "rescue` and then `nats server cluster peer-remove` for each of%s",
+        "--standalone`; or, if the other members are gone for good, run `holdwater rescue` "
+        "and then `nats server cluster peer-remove` for each of%s",
         buf_text(&others));
     buf_done(&others);
     return true;

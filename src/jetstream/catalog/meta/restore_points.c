@@ -141,8 +141,8 @@ bool restore_points_write_trouble(const RestorePoints *points, Buf *out) {
     if (!restore_points_differ(points))
         return false;
     buf_append_lit(out, "The stores were restored to different points in time. Restore all with "
-                        "the same --at (`holdwater restore --plan` finds one), or run `nats server "
-                        "cluster rescue` and answer 1 to continue from the newest");
+                        "the same --at (`holdwater restore --plan` finds one), or run "
+                        "`holdwater rescue` to continue from the newest");
     for (size_t i = 0; (member = members_at(points->catalog->members, i)) != NULL; i++) {
         if (!find_point(points, member, &point))
             continue;
