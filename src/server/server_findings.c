@@ -24,8 +24,9 @@ static void check_readiness(OwnCheck *check, const Server *server) {
                       LIT("Wait for them. If they do not come, the server's log says why."));
     if (facts->bucket_warning.len)
         own_check_add(check, FINDING_DECLARED_BUCKET, facts->bucket_warning,
-                      LIT("Make the bucket and its declaration agree, or remove the declaration. "
-                          "Then reload the server."));
+                      LIT("If it was deleted by mistake, first bring it back with `holdwater "
+                          "restore --stream`. Make the bucket and its declaration agree, or remove "
+                          "the declaration. Then reload the server."));
     buf_done(&text);
 }
 

@@ -103,9 +103,22 @@ def status_follows_an_evacuation_and_the_replacement_of_a_dead_server(context):
             set_option(member, 'heal_after: "1s"')
             member.reload()
         until_shown(context, url, "degraded", "on n3 that no other server can take", "`nats server cluster peer-remove n3`",
-                    "If the data of n3 is lost, start it with an empty data directory")
+                    "If the data of n3 is lost, start with an empty data directory")
         cluster.add("n4").start()
         until_shown(context, url, "degraded", "The vote of n3 still counts: a majority is 3 of 4", "it has no replicas")
+
+
+@test(only_ours=True)
+def status_names_the_backup_when_the_only_copy_is_offline(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        configure(wire, "CREATE", "ONE", 1)
+        lost = cluster[ask(wire, "STREAM.INFO.ONE")["cluster"]["leader"]]
+        lost.kill()
+        for member in cluster.running():
+            set_option(member, 'heal_after: "1s"')
+            member.reload()
+        step = f"If the data of {lost.name} is lost, `holdwater restore` on the host"
+        until_shown(context, next(iter(cluster.running())).url, "outage", step)
 
 
 @test(only_ours=True)

@@ -186,7 +186,7 @@ static void print_plan(const json_t *view) {
     }
     if (count_streams(view, is_shown) && count_in_state(view, "offline"))
         (void)puts(
-            "Those that need an offline server wait until you start it empty, or remove it.");
+            "They serve again when you have started the offline servers empty, or removed them.");
     (void)puts(
         "The writes that only the lost stores had are lost, even acknowledged ones. Starting\n"
         "the servers with those stores instead would lose nothing.");

@@ -169,7 +169,9 @@ static void add_differing_logins(Judge *judge, LoginPart part) {
                    login_parts[part].what,
                    part == LOGIN_ROUTE ? "a server that restarts may be unable to join"
                                        : "an old one may still work");
-        buf_append_lit(&judge->next, "Give all servers the same, and reload them.");
+        buf_append_lit(&judge->next,
+                       "Give all servers the same logins, and reload each of them: the others "
+                       "may be the ones that have the old logins.");
         add_of_server(judge,
                       part == LOGIN_ROUTE ? FINDING_ROUTE_PASSWORDS_DIFFER : FINDING_LOGINS_DIFFER,
                       server->name);

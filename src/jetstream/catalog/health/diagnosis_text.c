@@ -192,9 +192,13 @@ static void write_server_removal(Buf *out, const Diagnosis *diagnosis, AwaitedLi
 
     if (server.len == 0 || (member && member->down_ns < RESTART_NS && !member->is_dead))
         return;
-    if (member)
-        buf_printf(out, " If the data of %.*s is lost, start it with an empty data directory.",
-                   SLICE_ARG(server));
+    if (member && diagnosis->counts[CONDITION_OFFLINE])
+        write_names(out, " If the data of ", list, FAULT_OFFLINE,
+                    " is lost, `holdwater restore` on the host brings its last backup back. An "
+                    "empty data directory loses the streams that have no other replica.");
+    else if (member)
+        write_names(out, " If the data of ", list, FAULT_OFFLINE,
+                    " is lost, start with an empty data directory.");
     buf_printf(out, " If %.*s is gone for good, run `nats server cluster peer-remove ",
                SLICE_ARG(server));
     shell_word_write(out, server);
@@ -218,7 +222,8 @@ static void write_stream_command(Buf *out, const StreamDiagnosis *stream, const 
 static void write_peer_removal(Buf *out, const StreamDiagnosis *stream, Slice server) {
     buf_append_lit(out, " If that store is lost, run ");
     write_stream_command(out, stream, "give-up", server, "PEER.REMOVE");
-    buf_append_lit(out, "; the stream then begins empty.");
+    buf_append_lit(out, "; the stream then begins empty. To get it from a backup, then delete it "
+                        "and run `holdwater restore --stream`.");
 }
 
 static void write_loss_remedy(Buf *out, const StreamDiagnosis *stream) {
@@ -361,6 +366,8 @@ static void write_healing(Buf *out, const Diagnosis *diagnosis, const ServerDiag
         uptime_write(out, (int64_t)diagnosis->heal_after_ns);
     }
     buf_append_char(out, '.');
+    if (diagnosis->counts[CONDITION_OFFLINE])
+        buf_append_lit(out, " That does not help a stream that has no other replica.");
 }
 
 static void write_offline_server(Buf *out, const Diagnosis *diagnosis, AwaitedList list) {

@@ -13,7 +13,9 @@
 #define AMPLE_ROOM_BYTES ((uint64_t)10 << 30)
 
 #define BYTES(check, count) findings_format_bytes(&(check)->findings, count)
-#define PURGE_REMEDY        "remove old messages with `nats stream purge STREAM --keep N`"
+#define PURGE_REMEDY                                                                               \
+    "delete data. `nats stream report` shows the largest streams, and `nats stream purge STREAM "  \
+    "--keep N` removes old messages. In an object bucket, delete objects instead"
 
 static bool is_near(uint64_t used, uint64_t limit) {
     return used > 0 && used >= limit - limit / 10;
