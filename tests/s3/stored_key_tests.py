@@ -298,6 +298,7 @@ def an_update_or_rotation_ends_only_the_requests_that_lose_by_it(context):
             key(server, "update web --kv b12:rwo")
             assert_is_cut_off(slow)
         assert client_of(servers, web).list_buckets()["Buckets"] == []
+        assert 'lacks --bucket b12:r"' not in server.log_text(), "a listing hides a bucket, and refuses nothing"
         assert error_of(client_of(servers, web).get_object, Bucket="b12", Key="slow") == DENIED
         server.until_logged("key web lacks --bucket b12:r")
 

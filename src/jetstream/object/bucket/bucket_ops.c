@@ -331,7 +331,7 @@ static void drop_unseen_buckets(BucketOp *op) {
 
     for (size_t i = 0; i < op->buckets.len; i++) {
         access.bucket = op->buckets.at[i].name;
-        if (object_is_permitted(&access, MAY_SEE_BUCKET, (Slice){0}))
+        if (object_would_be_permitted(&access, MAY_SEE_BUCKET, (Slice){0}))
             op->buckets.at[kept++] = op->buckets.at[i];
     }
     op->buckets.len = kept;
