@@ -166,14 +166,16 @@ void next_steps_write_added(Buf *out, const InitSettings *settings, Slice dir, s
 }
 
 static void write_for_removed(Buf *out, const InitSettings *settings, Slice dir,
-                              const InitSettings *before, const char *verb) {
+                              const InitSettings *before, const char *command, const char *flag,
+                              const char *file) {
     for (size_t i = 0; i < before->host_count; i++) {
         if (init_find_host(settings, before->hosts[i]) < settings->host_count)
             continue;
-        buf_append_lit(out, "\n    nats --context ");
-        template_write_word(out, dir);
-        buf_printf(out, "/operator/nats-system.json server cluster %s ", verb);
+        buf_printf(out, "\n    %s ", command);
         template_write_word(out, init_server_name(before, i));
+        buf_printf(out, " %s ", flag);
+        template_write_word(out, dir);
+        buf_printf(out, "/%s", file);
     }
     buf_append_lit(out, "\n\n");
 }
@@ -189,16 +191,14 @@ void next_steps_write_removed(Buf *out, const InitSettings *settings, Slice dir,
                        "failover`, and take it\n"
                        "out of their holdwater.read_replicas.\n",
                        SLICE_ARG(region));
-    buf_append_lit(
-        out,
-        "Only the files have changed. If a server is still a member, move its replicas away:\n");
-    write_for_removed(out, settings, dir, before, "evacuate");
-    buf_append_lit(out, "When `holdwater status` shows that it has none left, remove it, and then "
-                        "stop it for good:\n");
-    write_for_removed(out, settings, dir, before, "peer-remove");
-    buf_append_lit(
-        out,
-        "If that does not find it, it is the meta leader: first run `server cluster step-down`.\n");
+    buf_append_lit(out, "Only the files have changed. If a server still runs as a member, move its "
+                        "replicas away:\n");
+    write_for_removed(out, settings, dir, before, "holdwater evacuate", "--operator-dir",
+                      "operator");
+    buf_append_lit(out,
+                   "When it has none left, or if it is dead, remove it, and stop it for good:\n");
+    write_for_removed(out, settings, dir, before, "nats server cluster peer-remove", "--context",
+                      "operator/nats-system.json");
     write_update(out, settings, dir, settings->host_count, config_files(settings), "reload");
     buf_printf(out,
                "Delete the host's folder in %.*s, and give Prometheus the targets in "
