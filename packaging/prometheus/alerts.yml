@@ -66,7 +66,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} reports no findings, so most of its faults raise no alert"
           description: Upgrade it, or use the rules of its release.
-          runbook: docs/operations/cluster.md#restarts-and-upgrades
+          runbook: docs/operations/maintenance.md#upgrade
 
       # A finding is a state. Refused writes can come and go between two scrapes.
       - alert: HoldwaterWritesFailing
@@ -109,4 +109,4 @@ groups:
         annotations:
           summary: "The servers run different builds"
           description: Finish the upgrade. holdwater status shows the build of each server.
-          runbook: docs/operations/cluster.md#restarts-and-upgrades
+          runbook: docs/operations/maintenance.md#upgrade

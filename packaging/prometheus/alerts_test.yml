@@ -168,7 +168,7 @@ tests:
             exp_annotations:
               summary: n1 reports no findings, so most of its faults raise no alert
               description: Upgrade it, or use the rules of its release.
-              runbook: docs/operations/cluster.md#restarts-and-upgrades
+              runbook: docs/operations/maintenance.md#upgrade
       - { alertname: HoldwaterFindingsMissing, eval_time: 68m }
 
   - interval: 1m
@@ -244,5 +244,5 @@ tests:
             exp_annotations:
               summary: The servers run different builds
               description: Finish the upgrade. holdwater status shows the build of each server.
-              runbook: docs/operations/cluster.md#restarts-and-upgrades
+              runbook: docs/operations/maintenance.md#upgrade
       - { alertname: HoldwaterMixedBuilds, eval_time: 128m }
