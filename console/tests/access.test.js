@@ -54,8 +54,8 @@ export default {
     await user.sees("monitoring figures only");
   },
 
-  async "the viewer of docs/guide/console.md sees everything"({ start }) {
-    const manual = readFileSync(new URL("../../docs/guide/console.md", import.meta.url), "utf8");
+  async "the viewer of docs/reference/console.md sees everything"({ start }) {
+    const manual = readFileSync(new URL("../../docs/reference/console.md", import.meta.url), "utf8");
     const [viewer] = /\{ user: viewer.*?\} \}/s.exec(manual);
     const conf = `VIEWER_PASSWORD: x, console: on, no_auth_user: viewer
       authorization { timeout: 600, users: [{ user: admin, password: secret }, ${viewer}] }`;

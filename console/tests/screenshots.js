@@ -41,24 +41,6 @@ try {
   await user.the("img", "Preview").waitFor();
   await shoot("objects", "dark");
 
-  await user.visit("streams", { name: "ORDERS", item: id - 2 });
-  await user.the("table", "Messages").waitFor();
-  await shoot("streams", "light");
-
-  await user.press("Configure");
-  await user.fill("Time to live", "30d");
-  await shoot("configure", "light");
-  await user.confirm("Cancel");
-
-  await user.visit("messaging");
-  await user.fill("Subjects", "orders.>");
-  await user.press("Subscribe");
-  await user.sees(/^live$/);
-  for (let n = 0; n < 12; n++) await order(server.js, ++id);
-  await user.follow("orders.eu.paid");
-  await user.sees("Reply to");
-  await shoot("messaging", "dark");
-
   await server.jsm.consumers.update("ORDERS", "billing", { max_ack_pending: 1 });
   const billing = await server.js.consumers.get("ORDERS", "billing");
   for (let n = 0; n < 41; n++) await (await billing.next()).ackAck();

@@ -1,4 +1,4 @@
-# Three servers with logins, S3, the console and backups. See docs/guide/install.md.
+# Three servers with logins, S3, the console and backups. See docs/operations/containers.md.
 x-server: &server
   image: ${HOLDWATER_IMAGE:-holdwater}
   entrypoint: [sh, -e, /etc/holdwater/start]

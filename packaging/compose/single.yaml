@@ -1,4 +1,4 @@
-# One server with logins, S3, the console and backups. See docs/guide/install.md.
+# One server with logins, S3, the console and backups. See docs/operations/containers.md.
 services:
   holdwater:
     image: ${HOLDWATER_IMAGE:-holdwater}

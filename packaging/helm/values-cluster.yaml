@@ -1,5 +1,5 @@
 # Three pods with logins, S3, the console and backups, for the official Helm chart of NATS.
-# docs/guide/install.md has the commands, also for the Secret "holdwater".
+# docs/operations/containers.md has the commands, also for the Secret "holdwater".
 container:
   image:
     repository: registry.example.com/holdwater # your build of packaging/Containerfile

@@ -1,5 +1,5 @@
 # Add this after values-cluster.yaml to restore each pod whose volume is empty.
-# docs/operations/backup.md has the steps. Flags such as --at and --history go into the args below.
+# docs/operations/containers.md has the steps. Flags such as --at and --history go into the args below.
 podTemplate:
   patch:
     # An init container with the server's image, variables and volumes.

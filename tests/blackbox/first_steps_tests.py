@@ -73,9 +73,9 @@ def a_configuration_takes_the_escapes_of_json(context):
 
 @test()
 def the_readme_the_banners_and_the_guides_create_no_name_in_two_ways(context):
-    creation = re.compile(r"(kv add |stream add |object add |s3 mb s3://|PUT \$url/)(\w+)( .*|$)", re.M)
+    creation = re.compile(r"(kv add |stream add |object add |s3 mb s3://|PUT \$url/|PUT http://[\d.:]+/)(\w+)( .*|$)", re.M)
     paths = [ROOT / name for name in ("README.md", "run", "tools/local-cluster", "tools/s3-hint")]
-    paths += [ROOT / f"docs/guide/{name}.md" for name in ("key-value", "objects", "s3", "streams")]
+    paths += [ROOT / f"docs/guide/{name}.md" for name in ("key-value", "files", "streams")]
     first = {}
     for path in paths:
         found = creation.findall(path.read_text())

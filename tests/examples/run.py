@@ -15,6 +15,7 @@ import shlex
 import subprocess
 import sys
 import tempfile
+import textwrap
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -30,7 +31,8 @@ from wire import Wire
 
 EXAMPLES = ROOT / "examples"
 MODULES = EXAMPLES / "javascript/node_modules"
-GUIDES = ("key-value", "objects", "streams")
+GUIDES = ("key-value", "files", "streams")
+LOGIN = "Connect in production"  # a section of the key-value guide
 RECIPES = ("job_queue", "rate_limiter", "bounded_cache", "sessions", "leader_election")
 ONE, THREE, INIT = "one server", "three servers", "init's cluster"
 DECLARED = "a declared bucket"
@@ -148,32 +150,59 @@ def failovers(language, folder, servers):
     assert_nothing_was_refused(servers)
 
 
+def text_of(page, title):
+    return (ROOT / f"docs/guide/{page}.md").read_text().partition(f"\n## {title}\n")[2].partition("\n## ")[0]
+
+
+def code_of(text, language):
+    return "".join(re.findall(rf"^```{language}\n(.*?)^```", text, re.S | re.M))
+
+
+def assert_printed(code, output):
+    rest = output
+    for promised in re.findall(r"(?:#|//) prints: (.*)", code):
+        _, found, rest = rest.partition(promised)
+        assert found, f"{promised!r} was not printed:\n{output}"
+
+
 def as_operator(language, code, words, operator):
-    """The program and its command, changed as the key-value guide says for init's cluster.
+    """The program and its command, with the login that the key-value guide shows for init's cluster.
     It uses one server, because a get through another one may not show the last put yet."""
     cluster = json.loads((operator / "cluster.json").read_text())
-    variables = [f"NATS_URL={cluster['servers'][0]}", f"APP_PASSWORD={cluster['app']['password']}"]
+    variables = [f"NATS_URL={cluster['servers'][0]}"]
     if language != "sh":
-        label, imports = {"js": ("JavaScript", ""), "python": ("Python", "import ssl\n")}[language]
-        options = re.search(rf"(?m)^- {label}.*?: `(.*)`$", (ROOT / "docs/guide/key-value.md").read_text())[1]
-        code = imports + re.sub(r'connect\(.*split\(","\)', rf"\g<0>, {options}", code)
+        variables += ["NATS_USER=app", f"NATS_PASSWORD={cluster['app']['password']}"]
+        options = re.search(r'split\(","\)(,\n.*?\n) *\}?\);?\n', code_of(text_of("key-value", LOGIN), language), re.S)[1]
+        code = ("import ssl\n" if language == "python" else "") + re.sub(r'connect\(.*split\(","\)', rf"\g<0>{options}", code)
     return code, ["bash", "-ec", '. "$0"; exec env "$@"', operator / "env.sh", *variables, *words]
 
 
 def guide(page, folder, servers):
-    blocks = re.findall(r"^```(\w*)\n(.*?)^```", (ROOT / f"docs/guide/{page}.md").read_text(), re.S | re.M)
-    assert {language for language, _ in blocks} == set(LANGUAGES), "a language is missing, or would not be run"
+    """tests/s3 runs the sections on S3."""
+    text = text_of(page, "With NATS clients") or (ROOT / f"docs/guide/{page}.md").read_text().partition(f"\n## {LOGIN}\n")[0]
+    assert set(re.findall(r"^```(\w*)\n.*?^```", text, re.S | re.M)) == set(LANGUAGES), "a language is missing, or would not be run"
     for language, (name, words) in LANGUAGES.items():
-        code = "".join(text for kind, text in blocks if kind == language)
+        code = code_of(text, language)
         if len(servers) == 1:  # as the guides tell the reader
             code = re.sub(r"(replicas[ :=]+)3", r"\g<1>1", code)
         if (operator := folder / "cluster/operator").exists():
             code, words = as_operator(language, code, words, operator)
         (folder / name).write_text(code)
-        rest = output = output_of([*words, name], folder, servers[:1])
-        for promised in re.findall(r"(?:#|//) prints: (.*)", code):
-            _, found, rest = rest.partition(promised)
-            assert found, f"{name} did not print {promised!r}:\n{output}"
+        assert_printed(code, output_of([*words, name], folder, servers[:1]))
+
+
+def login(page, folder, servers):
+    """The application has only the access key and the CA."""
+    text = text_of(page, LOGIN)
+    create, start = (textwrap.dedent(block) for block in re.findall(r"(?m)(?:^    .*\n)+", text.partition("```")[0]))
+    until_level(servers[0], 11)
+    output_of(["bash", "-ec", f"unset NATS_URL\n{create}cp cluster/operator/ca.pem ."], folder, servers)
+    urls = json.loads((folder / "cluster/operator/cluster.json").read_text())["servers"]
+    start = re.sub(r"tls://n(\d)\.example:4222", lambda host: urls[int(host[1]) - 1], start)
+    for language in ("js", "python"):
+        name, words = LANGUAGES[language]
+        (folder / name).write_text(code := code_of(text, language))
+        assert_printed(code, output_of(["bash", "-ec", start + '"$@"', "-", *words, name], folder, servers))
 
 
 def run_one(options, test, topic, where):
@@ -196,6 +225,7 @@ def main():
         (recipe, RECIPES, (INIT,)),
         (leader_gets, ("sessions",), (DECLARED,)),
         (guide, GUIDES, (ONE, THREE, INIT)),
+        (login, ("key-value",), (INIT,)),
     ):
         for topic in names:
             for where in places:

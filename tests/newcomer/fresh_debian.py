@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 """The first hour on a fresh Debian 12 and 13 (debootstrap), as an ordinary user with sudo: every
-code block of the README as printed. Then, on a second fresh system, the tarball is run and the
+code block of the README as printed, and the commands that install the clients. Then, on a second fresh system, the tarball is run and the
 package is installed, used, upgraded and removed. Those of an older release must work on a newer.
 
 Needs root, debootstrap, the package registries, and ports 4222 and 8222 free. It tests the last
 commit, and takes a quarter of an hour for each release on two cores."""
 
 import argparse
+import re
 import shlex
 import shutil
 import subprocess
@@ -18,7 +19,6 @@ from page import ROOT, blocks
 BUNDLE = "/etc/ssl/certs/ca-certificates.crt"
 RELEASES = ["bookworm", "trixie"]
 CLONE = "git clone /holdwater.bundle holdwater\ncd holdwater"
-INTERPRETERS = {"python": "python3 -c", "js": "node --input-type=module -e"}
 
 # What a person does with a command that does not return: leaves it in another terminal.
 PRELUDE = f"""
@@ -100,18 +100,24 @@ def fresh_system(base, root):
 
 
 def readme_script(has_check):
-    lines = [CLONE]
-    for language, code in blocks(ROOT / "README.md"):
-        if language != "sh":
-            lines.append(f"{INTERPRETERS[language]} {shlex.quote(code)}")
-            continue
-        for line in code.splitlines():
-            if line.startswith("./run"):
-                lines += ['[ -z "$server" ] || { kill $server; wait $server; }', f"serve {line}"]
-            elif not line.startswith("./check --all" if has_check else "./check"):
-                lines.append(line)
-    lines.append("[ -d build-package ] || ./package")
-    return "\n".join([*lines, 'cp "$(command -v nats)" build-package/*.{deb,tar.gz} /tmp\n'])
+    (_, start), (_, steps), (_, program) = blocks(ROOT / "README.md")
+    install = re.search("`(npm install .*?)`", (ROOT / "README.md").read_text())[1]
+    (clients,) = [code for _, code in blocks(ROOT / "docs/guide/install.md") if "go install" in code]
+    return f"""{CLONE}
+serve ./run; kill $server; wait $server
+{start.strip()} 2>run.log & server=$!
+until grep -q '^Ctrl-C' run.log; do [ -d /proc/$server ]; sleep 1; done
+sudo apt-get install -y -qq curl
+PID=$(sed -n 's/^Process ids: n1 \\([0-9]*\\).*/\\1/p' run.log)
+({steps.replace("PID", "$PID")}) | grep 'Still here'
+{install}
+grep -m1 'checkout is on' <(timeout 60 node --input-type=module -e {shlex.quote(program)})
+kill $server; wait $server
+{clients}
+{"./check" if has_check else ""}
+./package
+cp "$(command -v nats)" build-package/*.{{deb,tar.gz}} /tmp
+"""
 
 
 def try_packages(base, root, made):

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs docs/guide/k3s.md as written, in network and process namespaces of its own, and compares
+"""Runs examples/k3s.md as written, in network and process namespaces of its own, and compares
 what the page shows as output. Needs root, and holdwater, nats, kine, kube-apiserver and kubectl on
 PATH."""
 
@@ -10,7 +10,7 @@ import tempfile
 from page import ROOT, blocks
 
 argparse.ArgumentParser(description=__doc__).parse_args()
-page = blocks(ROOT / "docs/guide/k3s.md")
+page = blocks(ROOT / "examples/k3s.md")
 script = "ip link set lo up\ntrap 'tail *.log >&2' ERR TERM\n"
 script += "".join(code for language, code in page if language == "sh")
 with tempfile.TemporaryDirectory() as folder:

@@ -30,7 +30,7 @@ from server import HANG_S, until
 NO_NAMESPACES = 77  # the exit code
 IMAGE = dict(re.findall(r"^([A-Z]+) (.*)", (ROOT / "packaging/Containerfile").read_text(), re.M))
 HEALTHCHECK = json.loads(IMAGE["HEALTHCHECK"].partition(" CMD ")[2])
-GUIDE = (ROOT / "docs/guide/install.md").read_text()
+GUIDE = (ROOT / "docs/operations/containers.md").read_text()
 RELEASES = (ROOT / "docs/reference/releases.md").read_text()
 SECRETS = {name: secrets.token_hex(24) for name in re.search(r"for name in (.*);", GUIDE)[1].split()}
 HAS_USERS = Path("/proc/self/uid_map").read_text().split()[2] != "1"
@@ -209,7 +209,7 @@ def compose(name):
     for container, check in checks.items():
         until(lambda: container.run(*check).returncode == 0, check)
     assert [container.get(f"/healthz?account=APP&stream={stream}", Authorization=f"Bearer {SECRETS['MONITOR_TOKEN']}")[0] for stream in ("OBJ_uploads", "KV_settings", "KV_other")] == [200, 200, 404]
-    line = re.search(rf"-f {name}.yaml run --rm (\S+) ([^`\n]*)", (ROOT / "docs/operations/backup.md").read_text())
+    line = re.search(rf"-f {name}.yaml run --rm (\S+) ([^`\n]*)", GUIDE)
     assert line[1] in ("$name", host)
     lose_and_restore({container: [line[2].replace("$name", container.root.name).split()] for container in checks})
 

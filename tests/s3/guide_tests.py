@@ -34,9 +34,12 @@ def script_of(text):
     return [code if language == "sh" else f"{sys.executable} - <<'END'\n{code}END\n" for language, code in blocks]
 
 
+def text_of(page, title):
+    return (ROOT / "docs" / page).read_text().partition(f"\n## {title}\n")[2].partition("\n## ")[0]
+
+
 def section(title):
-    text = (ROOT / "docs/operations/from-redis-and-s3.md").read_text()
-    return script_of(text.partition(f"\n## {title}\n")[2].partition("\n## ")[0])
+    return script_of(text_of("operations/from-redis-and-s3.md", title))
 
 
 def run_script(context, programs, blocks, **env):
@@ -47,7 +50,7 @@ def run_script(context, programs, blocks, **env):
 
 @test(brief=1)
 def the_S3_guide_runs_as_printed(context):
-    text = (ROOT / "docs/guide/s3.md").read_text()
+    text = text_of("guide/files.md", "With S3 tools")
     with context.start(conf="") as servers, Programs(servers) as programs:
         blocks = [block.replace("http://127.0.0.1:9000", servers[0].s3_url) for block in script_of(text)]
         rest = output = run_script(context, programs, blocks, NATS_URL=servers[1].url)

@@ -29,13 +29,13 @@ from write_tests import make_bucket, read
 
 
 def configuration(folder, port, upstream_ports, certificates):
-    (site,) = re.findall(r"^    upstream .*?\n\n", (ROOT / "docs/guide/s3.md").read_text(), re.S | re.M)
+    (site,) = re.findall(r"^    upstream .*?\n\n", (ROOT / "docs/guide/files.md").read_text(), re.S | re.M)
     ports = iter(upstream_ports)
     site, servers = re.subn(r"server [\w.]+:9000", lambda _: f"server 127.0.0.1:{next(ports)}", site)
     site, listeners = re.subn(r"listen 9000", f"listen 127.0.0.1:{port}", site)
     assert (servers, listeners) == (3, 1), site
     if certificates:
-        (tls,) = re.findall(r"^    ssl_certificate .*?\n\n", (ROOT / "docs/guide/s3.md").read_text(), re.S | re.M)
+        (tls,) = re.findall(r"^    ssl_certificate .*?\n\n", (ROOT / "docs/guide/files.md").read_text(), re.S | re.M)
         site = site.replace(f":{port};", f":{port} ssl;\n" + tls.replace("/etc/holdwater", certificates)).replace("http://", "https://")
     paths = "".join(f"{kind}_temp_path {folder}/{kind};\n" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
     user = "user root;" if os.getuid() == 0 else ""

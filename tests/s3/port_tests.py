@@ -327,6 +327,23 @@ until fail_over --from east --to west --dry-run | grep -A1 'cannot be reached'; 
 """
 
 
+# The README's commands: $1 starts the servers, $2 follows in another terminal, and $3 is its program, which never
+# ends. curl repeats a request that gets 503, because an election can take long on a busy machine.
+TRY_README = r"""
+ip link set lo up
+$1 2>run.log &
+until grep -q 'Ctrl-C stops' run.log; do kill -0 $!; sleep 0.05; done
+first=$(sed -n 's/^Process ids: n1 \([0-9]*\),.*/\1/p' run.log)
+curl() { command curl --silent --fail --retry 20 "$@"; }
+eval "${2/PID/$first}"
+echo
+until ! curl --retry 0 http://127.0.0.1:8222/varz >/dev/null; do sleep 0.05; done
+ln -s "$4" node_modules
+echo "$3" >flags.mjs
+head -n 1 <(node flags.mjs)
+"""
+
+
 def try_run(context, commands, *arguments):
     """Returns what the commands print, and that with all logs."""
     unshare = ["unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child"]
@@ -364,6 +381,16 @@ def run_opens_a_free_port_and_prints_commands_that_work(context):
     assert re.findall(r"127.0.0.1:(\d+)", printed.partition("\n")[0]) == ["9001", "9002", "9003"][: context.servers], told
     assert "Hello, world" in printed and "<Error>" not in printed, told
     assert not is_alone or "6 hello.txt" in printed, told
+
+
+@test(servers=(3,))
+def the_readme_leads_to_a_write_that_survives_a_killed_server(context):
+    readme = (ROOT / "README.md").read_text()
+    prose, program = re.search(r"(.*)```js\n(.*?)```", readme, re.S).groups()
+    start, steps = re.findall(r"(?m)(?:^    .*\n)+", prose)
+    printed, told = try_run(context, TRY_README, start, steps, program, ROOT / "examples/javascript/node_modules")
+    read, changed = re.findall(r"prints: (.*)", readme)
+    assert printed.splitlines() == [read, changed], told
 
 
 @test(servers=(3,))

@@ -13,10 +13,11 @@ from pathlib import Path
 from auth_tests import content, login, outcome, post, resolver
 from certs import Certs
 from deployments import ACCOUNTS, PASSWORD, USER, error_of
+from guide_tests import text_of
 from http_tests import Raw, head
 from identity import Key, creds, unseal
 from port_tests import reload
-from programs import ROOT, Programs
+from programs import Programs
 from rig import SYSTEM
 from run import test
 from server import until
@@ -254,7 +255,7 @@ def stored_keys_work_beside_client_tls_and_certificates(context):
 
 @test(servers=(1,))
 def the_production_part_of_the_S3_guide_runs_as_printed(context):
-    part = (ROOT / "docs/guide/s3.md").read_text().partition("\n## In production\n")[2].partition("\n## ")[0]
+    part = text_of("guide/files.md", "In production") + text_of("reference/s3.md", "Opening the port")
     commands, conf = (textwrap.dedent(block) for block in re.findall(r"(?:^    .*\n)+", part, re.M))
     with tempfile.TemporaryDirectory() as folder:
         certs, servers = Certs(folder).make("server"), context.prepare()
@@ -265,7 +266,8 @@ def the_production_part_of_the_S3_guide_runs_as_printed(context):
         with servers.cluster, Programs(servers) as programs:
             servers.until_ready()
             (programs.folder / "bin/holdwater").symlink_to(context.binary)
-            create, *rest = commands.splitlines()
+            _, create, *rest = commands.splitlines()  # without init there is no env.sh
+            rest += ["holdwater key list", "holdwater key revoke web"]
             script = f"""{create}
                 export $(cat web.env)
                 echo purr > cat.txt

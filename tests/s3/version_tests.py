@@ -10,8 +10,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from deployments import ACCOUNTS, MIB, PASSWORD, USER, Context, error_of
-from guide_tests import run_script, script_of
-from programs import ROOT, Programs
+from guide_tests import run_script, script_of, text_of
+from programs import Programs
 from rig import Cluster
 from run import test
 from server import HANG_S, until
@@ -381,5 +381,5 @@ def a_cluster_below_level_10_refuses_versioning_and_rules(context):
 def the_guide_runs_as_printed(context):
     with context.start() as servers, Programs(servers) as programs:
         until_level(servers[1])
-        blocks = script_of((ROOT / "docs/guide/s3-versions.md").read_text())
+        blocks = script_of(text_of("guide/files.md", "Versions and expiry"))
         assert "\nfirst\n" in run_script(context, programs, blocks)
