@@ -76,7 +76,7 @@ def restore_servers(life, whom, saved, *flags, replace=lambda node: node.volume.
 
 def settle_with_watchers(life):
     """Those that have seen a lost write must recover by themselves. The server cannot tell the
-    others from new ones, so they are restarted: docs/operations/sequences.md."""
+    others from new ones, so they are restarted: docs/operations/backup.md#after-a-restore."""
     positions = life.watchers.allow_rewind()
     life.settle()
     restored = life.nodes.ask(f"STREAM.INFO.{life.flags.stream}")["state"]["last_seq"]

@@ -94,7 +94,7 @@ def spoil(life, node, file, server, sectors, fill):
 
 
 def scrub(life, node):
-    """As docs/operations/backup.md advises after a disk fault."""
+    """As docs/reference/repairs.md advises after a disk fault."""
     until(lambda: not node.get("/scrubz")["running"], "the end of an earlier pass")
     before = node.get("/scrubz")
     life.nats("request", f"$SYS.REQ.SERVER.{before['server_id']}.SCRUB", "", user="sys")
@@ -102,7 +102,7 @@ def scrub(life, node):
 
 
 def accept_losses(life, node, is_old_log):
-    """Answers a single server whose start takes streams offline: "Damaged stream" in recovery.md.
+    """Answers a single server whose start takes streams offline: "Damaged stream" in repairs.md.
     Behind a hole in an earlier release's log, writes are decided again, and the model cannot know how."""
     with life.paused():
         node.start()

@@ -1,4 +1,4 @@
-"""Events in which servers go away and return: docs/operations/cluster.md and recovery.md."""
+"""Events in which servers go away and return: docs/operations/maintenance.md and recovery.md."""
 
 import runpy
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Events in which servers join, and leave for good: docs/operations/placement.md."""
+"""Events in which servers join, and leave for good: docs/operations/maintenance.md."""
 
 import itertools
 
