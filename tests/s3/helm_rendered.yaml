@@ -1,4 +1,4 @@
-# Written by tools/render-helm from values with the SHA-256 533950d88d6c98ebbd5c95f5f16c91e67ef89356d2ed3956413b0bf4659b5855
+# Written by tools/render-helm from values with the SHA-256 5d915176a23738f77b676c2d776e7b2468c21d577bdfe8cb0f7a869813e0a1a8
 ---
 # Source: nats/templates/config-map.yaml
 apiVersion: v1
