@@ -38,7 +38,7 @@ def message(wire):
     return wire.take(lambda op: isinstance(op, Msg))
 
 
-# As docs/operations/accounts.md has it.
+# As docs/reference/accounts.md has it.
 JETSTREAM = (
     service("$JS.API.>", "response_type: stream", 'to: "JS.A.API.>"'),
     service("$KV.>", local='to: "JS.A.API.$KV.>"'),

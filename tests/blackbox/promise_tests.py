@@ -37,7 +37,7 @@ def every_promised_option_is_taken(context):
     with tempfile.TemporaryDirectory() as folder:
         path = os.path.join(folder, "all.conf")
         Certs(folder).make("server")
-        names = "reference/configuration.md", "operations/accounts.md", "operations/cluster.md", "operations/regions.md"
+        names = "reference/configuration.md", "reference/accounts.md", "reference/clusters.md", "reference/regions.md"
         most_options = Path(__file__).with_name("most_options.conf").read_text()
         for text in most_options, *blocks("".join(map(page, names)), "conf"):
             with open(path, "w", encoding="utf-8") as file:

@@ -1,19 +1,26 @@
-"""The everyday commands of docs/operations run as printed, on init's cluster and in the shell of its env.sh."""
+"""The everyday commands of the manual run as printed, on init's cluster and in the shell of its env.sh."""
 
 import re
 from datetime import UTC, datetime
 
 from replicas import create_filled, messages_of, until_on
 from run import test
-from runbook import PAGE, indented, on_call
+from runbook import ROOT, on_call
 from server import until
 
 PRINTED_TIME = "2026-12-01T09:00:00Z"
 
 
-def quoted(page, start):
-    """The first command in the page's text that begins so."""
-    return re.search(rf"`({re.escape(start)}[^`]*)`", PAGE.with_name(f"{page}.md").read_text())[1]
+def section(page, title):
+    text = (ROOT / f"docs/{page}.md").read_text().partition(f"# {title}\n")[2]
+    assert text, (page, title)
+    return re.split(r"^##+ ", text, flags=re.M)[0]
+
+
+def commands(page, title):
+    """The section's blocks for the shell, fenced or indented."""
+    found = re.findall(r"^```(\w+)\n((?s:.*?))^```$|((?:^    .*\n)+)", section(page, title), re.M)
+    return [fenced or indented for language, fenced, indented in found if language in ("sh", "")]
 
 
 @test(only_ours=True)
@@ -21,58 +28,83 @@ def the_page_on_backups_runs_as_printed(context):
     with on_call(context) as (cluster, runbook), cluster["n1"].wire() as wire:
         messages = create_filled(wire, "ORDERS", 3)
         runbook.shell("nats kv add config; nats kv put config flags.checkout on")
+        runbook.shell("nats object add photos; echo cat >cat.jpg; nats object put photos cat.jpg --force")
         runbook.until_over()
         good = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
-        runbook.shell("nats kv put config flags.checkout off; nats stream rm ORDERS --force")
-        check = indented("backup", "Check and trigger backups")
-        assert runbook.shell(check).count("backed up to") == 3
+        runbook.shell("nats kv put config flags.checkout off; nats stream rm ORDERS --force; nats object rm photos cat.jpg --force")
 
-        def follow(script):
-            return runbook.shell(f"{check.split()[0]}\n{script.replace(PRINTED_TIME, good)}")
+        def backup_page(title):
+            return [block.replace(PRINTED_TIME, good) for block in commands("operations/backup", title)]
 
-        assert "KV_config" in follow(indented("backup", "Prove that the backups restore"))
-        follow("echo yes | " + indented("backup", "Undo a mistake"))
-        get_back = indented("backup", "Get one stream back")
-        follow(get_back)
-        for bucket in "config", "config-old":
-            until(lambda bucket=bucket: runbook.shell(f"nats kv get {bucket} flags.checkout --raw").strip() == "on", bucket)
-        gather = re.search(r"^    mkdir gathered\n(?:    .*\n)+", PAGE.with_name("backup.md").read_text(), re.M)[0]
-        target = re.search(r"backed up to (\S+)/", runbook.shell("holdwater backup --cluster"))[1]
-        follow('rm -rf gathered; ssh() { shift 2; "$@"; }\n' + gather.replace("/var/backups/holdwater", target))
-        follow(get_back.replace("-c $conf --stream KV_config --as config-old", "--stream ORDERS"))
+        def until_flag_is_on(bucket):
+            until(lambda: runbook.shell(f"nats kv get {bucket} flags.checkout --raw").strip() == "on", bucket)
+
+        checked = runbook.shell(*backup_page("Check the backups"))
+        assert checked.count("backed up to") == 3 and "KV_config" in checked, checked
+        (put_back,) = backup_page("Put keys back")
+        runbook.shell(f"{{\n{put_back}}} <<<yes")
+        until_flag_is_on("config")
+
+        for block in backup_page("Get one stream back"):
+            runbook.shell(block)
         until_on(wire, "ORDERS", 3)
         assert messages_of(wire, "ORDERS") == messages
-        assert re.search(r"│ config +│", follow("trap 'kill $!; wait' EXIT\n" + indented("backup", "Look into a backup")))
+        assert "cat.jpg" in runbook.shell("nats object ls photos-old")
+
+        (gather,) = backup_page("Backups in a folder")
+        target = re.search(r"backed up to (\S+)/", checked)[1]
+        runbook.shell('rm -rf gathered; ssh() { shift 2; "$@"; }\n' + gather.replace("/var/backups/holdwater", target))
+        until_flag_is_on("config-old")
+
+        (look,) = commands("reference/store-commands", "Look into a backup")
+        assert re.search(r"│ config +│", runbook.shell("trap 'kill $!; wait' EXIT\n" + look))
+        assert "sequence_jump" in runbook.shell(*backup_page("Sequences after a restore"))
 
 
 @test(only_ours=True)
-def the_pages_on_keys_authors_sequences_and_placement_run_as_printed(context):
+def the_page_on_access_runs_as_printed(context):
     with on_call(context) as (cluster, runbook), cluster["n1"].wire() as wire:
         create_filled(wire, "ORDERS", 3)
         runbook.shell("nats kv add flags")
-        turn_on, show = indented("audit", "Authors").splitlines()
-        runbook.shell(f"{turn_on}; nats kv put flags checkout on")
+        turn_on, show = commands("operations/access", "Who changed what")
+        runbook.shell(f"{turn_on}nats kv put flags checkout on")
         runbook.until_over()
         assert "HW-Author: app" in runbook.shell(show)
-        assert "sequence_jump" in runbook.shell(indented("sequences", "Choose for a stream"))
 
-        runbook.shell(indented("keys", "A key for each application"))
-        as_shop = "set -a; . ./shop.env; nats kv get flags checkout --raw"
-        assert "flags:r" in runbook.shell("holdwater " + quoted("keys", "key list"))
-        runbook.shell("holdwater " + quoted("keys", "key rotate"))
-        assert runbook.shell(as_shop).strip() == "on"
-        runbook.shell("holdwater " + quoted("keys", "key revoke"))
-        assert "Authorization Violation" in runbook.shell(as_shop, codes=(1,))
+        def put_with(file, codes=(0,)):
+            return runbook.shell(f"set -a; . ./{file}; nats kv put flags checkout off", codes)
 
+        assert "flags:r " in runbook.shell(*commands("operations/access", "Create an access key"))
+        refusal = "key shop lacks --kv flags:rw"
+        assert refusal in put_with("shop.env", codes=(1,)) and refusal in section("operations/access", "Grants")
+        runbook.shell(*commands("operations/access", "Grants"))
+        rotate, revoke = commands("operations/access", "Rotate or revoke an access key")
+        runbook.shell(rotate)
+        for file in "shop.env", "shop-new.env":
+            put_with(file)
+        runbook.shell(revoke)
+        for file in "shop.env", "shop-new.env":
+            assert "Authorization Violation" in put_with(file, codes=(1,))
+
+
+@test(only_ours=True)
+def the_pages_on_moving_replicas_and_monitoring_run_as_printed(context):
+    with on_call(context) as (cluster, runbook), cluster["n1"].wire() as wire:
+        create_filled(wire, "ORDERS", 3)
+        runbook.shell("nats kv add flags; nats kv put flags checkout on")
         cluster.add("n4").start()
         runbook.until_over()
-        assert "n1 has no replicas" in runbook.shell("echo yes | " + quoted("placement", "holdwater evacuate"))
+        evacuate, _ = commands("operations/maintenance", "Retire a host")
+        assert "n1 has no replicas" in runbook.shell(f"{{\n{evacuate}}} <<<yes")
         for name in "ORDERS", "KV_flags":
             until_on(wire, name, "n2 n3 n4")
-        assert "Done." in runbook.shell(quoted("placement", "holdwater evacuate n1.example --undo"))
+        undo = re.search(r"`(holdwater evacuate [^`]*--undo)`", section("operations/maintenance", "Retire a host"))[1]
+        assert "Done." in runbook.shell(undo)
         runbook.until_over()
-        runbook.shell("echo yes | " + quoted("placement", "holdwater balance"))
+        (balance,) = commands("operations/maintenance", "Balance")
+        runbook.shell(f"{{\n{balance}}} <<<yes")
         assert "n1" in until_on(wire, "ORDERS", 3) + until_on(wire, "KV_flags", 3)
         runbook.until_over()
-        assert "Status: ok" in runbook.shell(indented("monitoring", "holdwater status"))
-        assert '"status": "ok"' in runbook.shell(indented("monitoring", "Monitoring"))
+        status, clusterz = commands("operations/monitoring", "holdwater status")
+        assert "Status: ok" in runbook.shell(status)
+        assert '"status": "ok"' in runbook.shell(clusterz)

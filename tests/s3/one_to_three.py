@@ -1,5 +1,5 @@
-"""one_to_three.py BINARY FOLDER: runs each command of docs/operations/one-to-three.md, and then destroys the first
-server's store. It is started like production.py."""
+"""one_to_three.py BINARY FOLDER: runs each command of docs/operations/production.md#from-one-server-to-three,
+and then destroys the first server's store. It is started like production.py."""
 
 import asyncio
 import json
@@ -10,9 +10,8 @@ import sys
 from pathlib import Path
 
 from machines import HOMES, Machines
-from page import ROOT, blocks
 from patient import nats
-from production import HOME, HOSTS, Operator, connect, scrape
+from production import HOME, HOSTS, ONE_TO_THREE, Operator, connect, scrape
 
 from server import until
 
@@ -47,12 +46,12 @@ async def find_everything():
 
 
 def follow_page(operator):
-    operator.run(operator.blocks[0].code.replace("apt-get install -y", "dpkg -i"))  # which is faster
+    operator.run(operator.sections["Install"][0].replace("apt-get install -y", "dpkg -i"))  # which is faster
     pid = (HOMES / HOSTS[0] / "service.pid").read_text().strip()  # the package's server listens on its host's loopback
     program = "import asyncio, one_to_three; asyncio.run(one_to_three.fill())"
     subprocess.run(["nsenter", "--net", "-t", pid, sys.executable, "-Bc", program], cwd=Path(__file__).parent, check=True)
-    for _, code in blocks(ROOT / "docs/operations/one-to-three.md"):
-        operator.run(code)
+    while operator.sections[ONE_TO_THREE]:
+        operator.follow(ONE_TO_THREE)
     operator.run(f"ssh {HOSTS[0]} 'systemctl kill -s KILL holdwater && find /var/lib/holdwater -mindepth 1 -delete && systemctl start holdwater'")
     until(lambda: all(json.loads(page).get("cluster", {}).get("status") == "ok" for page in scrape("/clusterz")), "the new replicas")
     asyncio.run(find_everything())

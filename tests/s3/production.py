@@ -1,4 +1,5 @@
-"""production.py BINARY FOLDER: runs each command of docs/operations/production.md, with an application beside it.
+"""production.py BINARY FOLDER: runs each command of docs/operations/production.md and maintenance.md, and restores
+the cluster as backup.md says, with an application beside it.
 production_tests.py starts this in new namespaces. FOLDER has the package, and the backup target's certificate."""
 
 import asyncio
@@ -10,7 +11,6 @@ import ssl
 import sys
 import urllib.request
 from pathlib import Path
-from typing import NamedTuple
 
 import yaml
 from botocore.config import Config
@@ -24,52 +24,48 @@ from server import HANG_S, Server, until
 HOSTS = [f"n{n}.example" for n in range(1, 6)]
 HOME = HOMES / "laptop"
 OPERATOR = HOME / "cluster/operator"
-PAGE = ROOT / "docs/operations/production.md"
-FIRST_SHELL = "Install", "Write the files", "Start", "Store data"
+ONE_TO_THREE = "From one server to three"  # one_to_three.py follows this section
 PROFILE = f"""PATH="{Path(sys.executable).parent}:{ROOT}/.deps:$PATH" NATS_TIMEOUT={HANG_S}s PYTHONDONTWRITEBYTECODE=1
     AWS_EC2_METADATA_DISABLED=true"""
 PHOTO, REPORT = os.urandom(1_500_000), os.urandom(300_000)
 
 
-class Block(NamedTuple):
-    section: str
-    code: str
-
-
-def blocks_of_page():
-    """Only the commands: what a reader should see is in blocks marked as text."""
-    text, at = PAGE.read_text(), 0
-    for language, code in blocks(PAGE):
-        at = text.index(code.splitlines()[0], at + 1)
+def sections_of(page):
+    """The commands under each heading. What a reader should see is in blocks marked as text."""
+    path = ROOT / f"docs/operations/{page}.md"
+    text, at, sections = path.read_text(), 0, {}
+    for language, code in blocks(path):
+        at = re.compile(r"\s+".join(map(re.escape, code.split()))).search(text, at + 1).start()
         if language == "sh":
-            yield Block(re.findall("(?m)^## (.*)", text[:at])[-1], code)
+            sections.setdefault(re.findall("(?m)^#+ (.*)", text[:at])[-1], []).append(code)
+    return sections
 
 
 class Operator:
-    """Types the page's blocks in their order, as they are printed. The sections of FIRST_SHELL share a shell, which
-    the test's own commands use too. Each later section has a new one."""
+    """Types the blocks of a section in their order, as they are printed. Each section has a new shell, and the test's
+    own commands have another."""
 
     def __init__(self, machines):
-        self.machines, self.blocks, self.section = machines, list(blocks_of_page()), None
-        (HOME / "shell").write_text(f"{PROFILE} AWS_ACCESS_KEY_ID=backup AWS_SECRET_ACCESS_KEY=backup-secret")
+        self.machines, self.section = machines, None
+        self.sections = sections_of("production") | sections_of("maintenance")
+        self.sections["Restore the cluster"] = sections_of("backup")["Restore the cluster"]
+        (HOME / "shell").write_text(f"{PROFILE} hosts='{' '.join(HOSTS[:3])}'")
 
     def run(self, code, shell="shell"):
         return self.machines.run("laptop", f"set -a; . ./{shell}; set +a\n{code}\nexport hosts; (export -p; declare -f) >{shell}")
 
-    def run_in_section(self, code):
-        return self.run(code, "shell" if self.section in FIRST_SHELL else "new-shell")
-
-    def follow(self, expected):
-        section, code = self.blocks.pop(0)
-        assert expected in code, code
+    def follow(self, section, answer=None):
+        """Runs the section's next block."""
         if section != self.section:
             (HOME / "new-shell").write_text(PROFILE)
         self.section = section
-        return self.run_in_section(code)
+        code = self.sections[section].pop(0)
+        return self.run(f"{{\n{code}}} <<<{answer}" if answer else code, "new-shell")
 
-    def follow_with_next_steps(self, expected):
-        """Also runs the commands that init prints."""
-        self.run_in_section("\n".join(re.findall("(?m)^    .*", self.follow(expected))))
+    def follow_with_next_steps(self, section, since=""):
+        """Also runs the commands that init prints, from that text on."""
+        said = self.follow(section)
+        self.run("\n".join(re.findall("(?m)^    .*", said[said.index(since) :])), "new-shell")
 
     def wait_for_health(self):
         self.run("until holdwater status; do sleep 1; done")
@@ -121,7 +117,9 @@ def check_wrong_backup_secret(operator):
 
 def use_stored_key(operator):
     operator.run("nats object add private")
-    for said in operator.follow("key create"), operator.follow("rclone"), operator.run("(. ./web.env; aws s3 ls)"):
+    _, with_two_files, with_rclone = (operator.follow("Connect an application") for _ in range(3))
+    assert "hello" in with_two_files, with_two_files
+    for said in with_two_files, with_rclone, operator.run("(. ./web.env; aws --endpoint-url https://n1.example:9000 s3 ls)"):
         assert said.endswith(" photos\n") and "private" not in said, said
     assert "AccessDenied" in operator.run("! rclone ls hw:private")
     assert "key web lacks --kv config:rw" in operator.run("(set -a; . ./web.env; ! nats kv put config greeting bye)")
@@ -205,7 +203,7 @@ async def renew(operator):
         return [float(re.search(r"(?m)^holdwater_certificate_not_after_seconds\S* (.*)", page)[1]) for page in scrape("/metrics")]
 
     client, before = await connect(allow_reconnect=False), max(expiries())
-    operator.follow_with_next_steps("--renew")
+    operator.follow_with_next_steps("Renew the certificates")
     until(lambda: min(expiries()) > before, expiries)
     for host in HOSTS[:3]:
         new = (HOME / "cluster" / host / "server.pem").read_text()
@@ -223,19 +221,23 @@ def restore(operator):
     """n1 and n2 have lost everything. n3 still has its store, on a volume of its own."""
     operator.run("""for host in $hosts; do ssh $host systemctl kill -s KILL holdwater; done
         for host in n1.example n2.example; do ssh $host find /var/lib/holdwater /etc/holdwater -mindepth 1 -delete; done""")
-    operator.follow("holdwater restore")
+    operator.follow("Restore the cluster")
     operator.run("ssh n3.example 'test -d /var/lib/holdwater/old.*/jetstream'")
-    said = operator.follow("systemctl start")
-    assert "hello" in said and said.count("Status:") == 1, said
+    said = operator.follow("Restore the cluster")
+    assert said.count("Status:") == 1 and "Status: ok" in said, said
+    assert "hello" in operator.run("nats kv get config greeting")
     asyncio.run(find_everything())
 
 
 def change_settings(operator):
-    operator.follow_with_next_steps("buckets:")
+    operator.follow_with_next_steps("Change a setting")
     until(lambda: "sessions" in operator.run("nats kv ls || true"), "the declared bucket")
-    operator.follow_with_next_steps("backup {")
+    operator.follow("Change a bucket")
+    operator.run("nats kv add config")
+    assert json.loads(operator.run("nats stream info KV_config --json"))["config"]["max_bytes"] == 100 << 20
+    operator.follow_with_next_steps("Move the backups")
     until(lambda: operator.run("holdwater backup --cluster || true").count("backed up to s3://offsite/") == 3, "the new target")
-    assert operator.follow("backup --cluster").count("backed up to s3://offsite/") == 3
+    assert operator.follow("Move the backups").count("backed up to s3://offsite/") == 3
 
 
 def upgrade(operator):
@@ -251,37 +253,64 @@ def upgrade(operator):
         pack 99 holdwater_99.deb
         rm -r tree old.deb""")
     before = {host: pid_of(host) for host in HOSTS[:3]}
-    operator.follow("apt-get install")
+    operator.follow("Upgrade")
     for host, pid in before.items():
         assert operator.run(f"ssh {host} dpkg-query -W holdwater").split() == ["holdwater", "99"] and pid_of(host) != pid
         operator.run(f"ssh {host} cat /etc/holdwater/holdwater.conf | cmp - cluster/{host}/holdwater.conf")
     assert not (HOME / "service.log").exists()
 
 
-def follow_page(operator):
+def restart(operator):
+    before = pid_of(HOSTS[0])
+    said = operator.follow("Restart a server")
+    assert said.splitlines()[-1].startswith("May a server be taken away? Yes") and pid_of(HOSTS[0]) != before, said
+
+
+def replicas_by_server(operator):
+    operator.wait_for_health()
+    return {server["name"]: server["replicas"] for server in json.loads(operator.run("holdwater status --json"))["servers"]}
+
+
+def change_hosts(operator):
+    operator.follow_with_next_steps("Add a host")
+    until(lambda: all(json.loads(page).get("meta_cluster", {}).get("cluster_size") == 5 for page in scrape("/jsz")), "five servers")
+    operator.wait_for_health()
+    assert operator.run("holdwater backup --cluster").count("backed up to s3://offsite/") == 5
+    operator.follow("Balance", answer="yes")
+    before = replicas_by_server(operator)
+    assert all(before[host] for host in HOSTS), before
+
+    assert "Done: n1.example has no replicas" in operator.follow("Retire a host", answer="yes")
+    operator.follow_with_next_steps("Retire a host", since="Copy the changed files")
+    after = replicas_by_server(operator)
+    assert sorted(after) == HOSTS[1:] and sum(after.values()) == sum(before.values()), after
+    assert not (HOMES / HOSTS[0] / "service.pid").exists() and "hello" in operator.run("nats kv get config greeting")
+    assert not list(HOME.glob("cluster/*/*.new"))
+
+
+def follow_pages(operator):
     operator.run("""ssh n3.example 'mkdir -p /var/lib/holdwater && mount -t tmpfs tmpfs /var/lib/holdwater'""")
-    operator.follow("apt-get install")
+    operator.follow("Install")
     assert all(map(pid_of, HOSTS[:3])) and not (HOME / "service.log").exists()
-    operator.follow("--backup-every 15m")
-    assert operator.follow("systemctl restart").count("backed up to s3://") == 3
+    operator.follow("Write the files")
+    assert operator.follow("Start").count("backed up to s3://") == 3
+    operator.run(". cluster/operator/env.sh")
     check_wrong_backup_secret(operator)
     use_stored_key(operator)
     check_logins(operator)
     asyncio.run(write_through_a_failure(operator))
-    assert "KV_config" in operator.follow("--drill")
+    assert "KV_config" in operator.follow("Try a restore")
+    assert operator.follow("Prometheus").count("SUCCESS") == 3
     restore(operator)
     change_settings(operator)
+    restart(operator)
     asyncio.run(renew(operator))
-    operator.follow_with_next_steps("--rotate")
+    operator.follow_with_next_steps("Change the secrets")
     operator.wait_for_health()
-    assert "photos" in operator.run("aws s3 ls")
+    assert "photos" in operator.run("aws --endpoint-url https://n1.example:9000 s3 ls")
     upgrade(operator)
-
-    operator.follow_with_next_steps("--add-host")
-    until(lambda: all(json.loads(page).get("meta_cluster", {}).get("cluster_size") == 5 for page in scrape("/jsz")), "five servers")
-    operator.wait_for_health()
-    assert operator.run("holdwater backup --cluster").count("backed up to s3://offsite/") == 5
-    assert not list(HOME.glob("cluster/*/*.new")) and not operator.blocks, operator.blocks
+    change_hosts(operator)
+    assert [title for title, left in operator.sections.items() if left] == [ONE_TO_THREE], operator.sections
 
 
 def main(binary, folder):
@@ -294,7 +323,7 @@ def main(binary, folder):
         for bucket in "backups", "offsite":
             s3_client("https://s3.example", f"{folder}/ca.pem", "backup", "backup-secret").create_bucket(Bucket=bucket)
         try:
-            follow_page(Operator(machines))
+            follow_pages(Operator(machines))
         except BaseException:
             print(machines.logs())
             raise
