@@ -55,7 +55,10 @@ export default {
   },
 
   async "the viewer of docs/reference/console.md sees everything"({ start }) {
-    const manual = readFileSync(new URL("../../docs/reference/console.md", import.meta.url), "utf8");
+    const manual = readFileSync(
+      new URL("../../docs/reference/console.md", import.meta.url),
+      "utf8",
+    );
     const [viewer] = /\{ user: viewer.*?\} \}/s.exec(manual);
     const conf = `VIEWER_PASSWORD: x, console: on, no_auth_user: viewer
       authorization { timeout: 600, users: [{ user: admin, password: secret }, ${viewer}] }`;
