@@ -1,4 +1,4 @@
-/* Mirrors and sources whose origin has lost messages: what docs/operations/mirrors.md promises. */
+/* Mirrors and sources whose origin has lost messages: what docs/reference/regions.md promises. */
 #pragma once
 
 #include "cluster_ledger.h"
