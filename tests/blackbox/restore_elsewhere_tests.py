@@ -17,9 +17,9 @@ OLD, NEW = ([f"127.0.{net}.{at}" for at in (1, 2, 3)] for net in (1, 2))
 
 def commands(title):
     """The section's first block, for hosts on loopback and a target in a folder."""
-    text = re.search(rf"# {title}\n.*?\n\n((?:    [^\n]*\n)+)", PAGE, re.S)[1]
+    text = re.search(rf"# {title}\n.*?```sh\n(.*?)```", PAGE, re.S)[1]
     text = re.sub(r"\b([nm])(\d|\$i)\.example", lambda host: f"127.0.{' nm'.index(host[1])}.{host[2]}", text)
-    return text.replace("s3://offsite/holdwater", "$PWD/offsite")
+    return text.replace("s3://backups/holdwater --backup-endpoint https://s3.example", "$PWD/offsite")
 
 
 class Operator(Folder):
@@ -54,7 +54,7 @@ def a_cluster_is_restored_on_one_machine_and_on_hosts_with_other_names(context):
             on_cluster("nats kv add config --storage memory; nats kv put config color blue")
             on_cluster("holdwater key create web --bucket photos:r; holdwater backup --cluster")
         offsite = sorted(operator.path.glob("offsite/**/*"))
-        operator.shell(commands("On one machine"))
+        operator.shell(commands("Rehearse a restore"))
         with operator.running("trial") as on_cluster:
             check(on_cluster)
         assert offsite == sorted(operator.path.glob("offsite/**/*"))

@@ -12,11 +12,11 @@ from regions import SuperCluster
 from replicas import administer, configure, create_filled, error_of, lead_catalog_from, messages_of, until_on, wipe
 from rig import Cluster, ask, hold_port, store
 from run import test
-from runbook import ROOT, Runbook, commands_by_section, indented, on_call
+from runbook import ROOT, Runbook, commands_by_section, on_call
 from server import until
 from takeover_tests import genuine, swap
 
-PAGE = ROOT / "docs/operations/regions.md"
+PAGES = ROOT / "docs/operations/regions.md", ROOT / "docs/reference/regions.md"
 EAST, WEST = "east-1 east-2 east-3", "west-1 west-2 west-3"
 
 
@@ -169,13 +169,21 @@ def streams_of_a_swapped_super_cluster_stay_in_their_clusters(context):
 @test(only_ours=True)
 def each_block_of_the_page_on_regions_has_a_test(_):
     tests = Path(__file__).read_text()
-    for section, blocks in commands_by_section(PAGE).items():
-        assert len(blocks) <= 1 and (not blocks or f'("{section}"' in tests), section
+    for section, blocks in commands_by_section(PAGES).items():
+        for at in range(len(blocks)):
+            assert (f'("{section}", {at})' if at else f'("{section}")') in tests, (section, at)
+
+
+@test(only_ours=True)
+def the_page_on_regions_adds_one_to_the_files(context):
+    with on_call(context, PAGES) as (_, runbook):
+        said = runbook.shell(re.sub(r"w(\d)\.example", r"127.0.1.\1", runbook.block("Add a region")))
+        assert "--read-replicas east,west" in said and Path(runbook.folder, "cluster/operator/nats-app-west.json").exists(), said
 
 
 @test(only_ours=True)
 def runbook_for_a_lost_region(context):
-    with on_call(context, PAGE, west=("w1", "w2", "w3")) as (regions, runbook), regions["w1"].wire() as wire:
+    with on_call(context, PAGES, west=("w1", "w2", "w3")) as (regions, runbook), regions["w1"].wire() as wire:
         east = list(regions)[:3]
 
         def in_west(script):
@@ -187,13 +195,15 @@ def runbook_for_a_lost_region(context):
         runbook.shell("nats object add files")
         in_west("echo one > old; echo two > new; nats object put files old --force")
         runbook.shell("nats stream add ORDERS --subjects orders --defaults --metadata holdwater.read_replicas=none")
-        runbook.shell(indented("read-replicas", "Read replicas"))
+        runbook.run("Read replicas")
+        runbook.run("Read replicas", 1)
+        until_on(wire, "KV_sessions", "w1 w2 w3")
         for name in ("KV_flags", "OBJ_files", "ORDERS"):
             until_copied(wire, name, "west")
 
         for server in east:
             wipe(server)
-        said = runbook.shell("echo yes | " + commands_by_section(PAGE).get("A region is lost")[0])
+        said = runbook.shell("exec <<<yes\n" + runbook.block("A region is lost"))
         assert "Cluster east cannot be reached." in said and "APP > KV_flags: continues from w" in said, said
         assert in_west("nats kv get flags dark --raw").strip() == "on"
         in_west("nats kv update flags dark auto 2; nats object put files new --force")
@@ -209,11 +219,11 @@ def runbook_for_a_lost_region(context):
 
 @test(only_ours=True)
 def runbook_for_a_region_that_never_returns(context):
-    with on_call(context, PAGE, west=("w1", "w2", "w3")) as (regions, runbook):
+    with on_call(context, PAGES, west=("w1", "w2", "w3")) as (regions, runbook):
         for server in list(regions)[:3]:
             wipe(server)
         until(lambda: "Run `holdwater failover`" in runbook.shell("holdwater rescue --dry-run", codes=(0, 2)), "the refusal")
-        runbook.shell("echo yes | " + commands_by_section(PAGE).get("A region is lost")[0])
+        runbook.shell("exec <<<yes\n" + runbook.block("A region is lost"))
         assert "w2 is a member" in runbook.shell("holdwater give-up --lost-server w2 --force", codes=(2,))
         assert "Done: n1 is given up" in runbook.confirm("The region never returns")
         assert "no lost server" in runbook.shell("holdwater give-up --lost-server n1 --force", codes=(2,))
@@ -230,7 +240,7 @@ def runbook_for_a_lost_hub(context):
     leaf.text = lambda: f'jetstream {{ domain: leaf, store_dir: "{leaf.dir}/store" }}\n{remote}'
     with sides, tempfile.TemporaryDirectory(prefix="hw-runbook-") as folder, leaf.wire() as wire:
         until(lambda: leaf.get("/leafz")["leafnodes"], "the link")
-        runbook = Runbook(sides, folder, PAGE)
+        runbook = Runbook(sides, folder, PAGES)
         runbook.shell("nats context add leaf --server leaf.example:4222 --select; nats -s hub.example:4222 kv add flags")
         runbook.run("Leafnode mirrors")
         runbook.shell("nats kv put flags dark on")

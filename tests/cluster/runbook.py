@@ -16,24 +16,25 @@ from server import HANG_S, until
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs/operations/recovery.md"
+PAGES = PAGE, PAGE.with_name("backup.md"), ROOT / "docs/reference/repairs.md", ROOT / "docs/reference/store-commands.md"
 AS_SYSTEM = "--context cluster/operator/nats-system.json"
 
 
-def commands_by_section(page=PAGE):
-    _, *parts = re.split(r"^#+ (.*)\n", page.read_text(), flags=re.M)
-    sections = zip(parts[::2], parts[1::2], strict=True)
-    return {title: re.findall(r"```sh\n(.*?)```", text, flags=re.S) for title, text in sections}
+def text_of(pages):
+    """Of one page, or of several."""
+    return "".join(page.read_text() for page in ([pages] if isinstance(pages, Path) else pages))
 
 
-def indented(page, section):
-    """The first indented block of that section of an operations page. With a prompt, only its command."""
-    text = PAGE.with_name(f"{page}.md").read_text().partition(f"# {section}\n")[2]
-    block = re.search(r"(?:^    .*\n)+", text, re.M)[0]
-    return block.splitlines()[0][6:] if block.startswith("    $ ") else block
+def commands_by_section(pages=PAGES):
+    _, *parts = re.split(r"^#+ (.*)\n", text_of(pages), flags=re.M)
+    commands = {}
+    for title, text in zip(parts[::2], parts[1::2], strict=True):
+        commands.setdefault(title, []).extend(re.findall(r"```sh\n(.*?)```", text, flags=re.S))
+    return commands
 
 
 class Runbook:
-    def __init__(self, cluster, folder, page=PAGE):
+    def __init__(self, cluster, folder, page=PAGES):
         self.cluster, self.folder, self.page = cluster, folder, page
         os.symlink(cluster.binary, f"{folder}/holdwater")
         path = f"{folder}:{ROOT}/.deps:{os.environ['PATH']}"
@@ -57,12 +58,15 @@ class Runbook:
         until(attempt, text)
         return ends[-1].stdout
 
+    def block(self, section, block=0):
+        return commands_by_section(self.page)[section][block]
+
     def run(self, section, block=0, codes=(0,)):
-        return self.shell(commands_by_section(self.page)[section][block], codes)
+        return self.shell(self.block(section, block), codes)
 
     def confirm(self, section, codes=(0,)):
-        """The section's command asks. It changes nothing until it gets a yes."""
-        command = commands_by_section(self.page)[section][0].strip()
+        """The section's last command asks. It changes nothing until it gets a yes."""
+        command = self.block(section).splitlines()[-1]
         preview = self.shell(f"{command} --dry-run")
         declined = self.shell(f"echo no | {command}", codes=(2,))
         assert 'Type "yes"' not in preview and "Done" not in preview + declined, (preview, declined)
@@ -87,7 +91,7 @@ class Runbook:
 
     def until_symptom(self, text):
         """The page and the servers use the same words."""
-        assert text in self.page.read_text()
+        assert text.lower() in text_of(self.page).lower()
 
         def pages():
             return [member.health("?details=true") for member in self.cluster.running()]
@@ -109,17 +113,17 @@ class OperatorRunbook(Runbook):
             host = f"{member.name}.example"
             text = text.replace(f"{host}:4222", member.client_url).replace(f"https://{host}:8222", member.monitor)
             text = text.replace(f"cluster/{host}", f"cluster/{member.host}").replace(host, member.name)
-        if "holdwater init" in text:
-            text = text.replace("holdwater init", " ".join(["holdwater init", *port_flags()]))
+        text = text.replace("holdwater init --hosts", " ".join(["holdwater init", *port_flags(), "--hosts"]))
         return ["bash", "-ec", f". cluster/operator/env.sh\n{text}"]
 
     def run_on(self, member, section):
-        (block,) = commands_by_section(self.page)[section]
-        return self.shell(block.replace("sudo ", "").replace("/etc/holdwater", str(member.file.parent)))
+        """The section's command that reads a host's configuration."""
+        (command,) = re.findall(r"sudo (holdwater .* /etc/holdwater/[\w.]+)", self.block(section))
+        return self.shell(command.replace("/etc/holdwater", str(member.file.parent)))
 
 
 @contextlib.contextmanager
-def on_call(context, page=PAGE, west=()):
+def on_call(context, page=PAGES, west=()):
     """A healthy InitCluster and its Runbook. west: the servers of a second region."""
     with tempfile.TemporaryDirectory(prefix="hw-runbook-") as folder, InitCluster(context.binary, folder, west) as cluster:
         cluster.until_healthy()

@@ -1,4 +1,5 @@
-"""Each symptom of docs/operations/recovery.md is brought about, and cured as the page says."""
+"""Each symptom of docs/operations/recovery.md and docs/reference/repairs.md is brought about, and cured as the page says.
+tests/s3/recovery.py runs the commands that need hosts."""
 
 import itertools
 import signal
@@ -9,7 +10,7 @@ from replicas import configure, create_filled, lead_catalog_from, messages_of, u
 from replicated import publish_many, store_of
 from rig import ask, healthy_cluster, store
 from run import test
-from runbook import AS_SYSTEM, commands_by_section, indented, on_call
+from runbook import AS_SYSTEM, ROOT, commands_by_section, on_call
 from server import until
 
 
@@ -19,10 +20,12 @@ def until_count(wire, name, count):
 
 @test(only_ours=True)
 def each_block_of_the_runbook_has_a_test(_):
-    tests = Path(__file__).read_text()
+    by_block = Path(__file__).read_text() + (ROOT / "tests/s3/recovery.py").read_text()
+    others = "cluster/operations_page_tests.py", "blackbox/restore_elsewhere_tests.py", "s3/production.py"
+    by_section = "".join((ROOT / "tests" / name).read_text() for name in others)
     for section, blocks in commands_by_section().items():
         for at in range(len(blocks)):
-            assert (f'("{section}", {at})' if at else f'"{section}"') in tests, (section, at)
+            assert (f'("{section}", {at})' if at else f'"{section}"') in by_block or f'"{section}"' in by_section, (section, at)
 
 
 @test(only_ours=True)
@@ -75,12 +78,11 @@ def runbook_for_a_lost_disk_and_a_lost_server(context):
         assert "waits for the store of n3." in runbook.shell("holdwater give-up ORDERS --dry-run")
         assert "not of n2" in runbook.shell("holdwater give-up ORDERS n2 --force", codes=(2,))
         assert "Done: ORDERS serves again. Messages: 0" in runbook.confirm("Offline stream")
-        runbook.run("Replace a disk")
         runbook.until_over()
         assert store(wire, "ORDERS", "new")["seq"] == 1
 
         configure(wire, "UPDATE", "ORDERS", 1)
-        runbook.run("Replace a disk", 1)
+        runbook.run("Streams with one replica")
         until_on(wire, "ORDERS", 3)
         lead_catalog_from(cluster["n1"])
         n3.kill()
@@ -105,7 +107,7 @@ def restart_with(stores, cluster, runbook):
         if kind != "intact":
             wipe(member)
         if kind == "restored":
-            runbook.run_on(member, "Restore from backups")
+            runbook.run_on(member, "Restore the cluster")
         member.start()
     return messages
 
@@ -232,7 +234,7 @@ def runbook_for_a_scrub_and_a_stuck_consumer(context):
     with on_call(context) as (cluster, runbook), cluster["n1"].wire() as wire:
         messages = create_filled(wire, "ORDERS", 3)
         assert runbook.run("Bad sectors").count("no damage found") == 1
-        assert runbook.shell(indented("backup", "Scrubbing")).count("no damage found") == 3
+        assert runbook.run("Scrubbing").count("no damage found") == 3
 
         config = {"durable_name": "WORKER", "ack_policy": "explicit", "max_ack_pending": 1}
         ask(wire, "CONSUMER.CREATE.ORDERS.WORKER", {"stream_name": "ORDERS", "config": config})

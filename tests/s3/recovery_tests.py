@@ -1,0 +1,9 @@
+"""Has recovery.py follow the manual with the Debian package."""
+
+from production_tests import run_with_package
+from run import test
+
+
+@test(servers=(3,))
+def the_recovery_page_replaces_disks_and_hosts(context):
+    run_with_package(context, "recovery.py")
