@@ -123,6 +123,7 @@ def the_last_server_with_a_store_names_the_rescue(context):
         cause = "no majority: n2 and n3 came back with empty or different stores"
         until_warned(n1, 503, cause, "`holdwater rescue`", query="")
         assert view(n2)["status"] == "outage"
+        until(lambda: any("`holdwater rescue" in each["next"] for each in n2.get("/clusterz")["findings"]))
 
 
 @test(only_ours=True)

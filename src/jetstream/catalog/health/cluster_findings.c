@@ -87,7 +87,9 @@ static void add_meta_problem(Judge *judge) {
     } else if (diagnosis->meta == META_NOT_JOINED) {
         buf_printf(&judge->text, "%.*s is not a member of the cluster",
                    SLICE_ARG(judge->own->server));
-        buf_append_lit(&judge->next, "Check its routes, or ask another server.");
+        buf_append_lit(&judge->next,
+                       "Check its routes, or ask another server. If most servers have lost their "
+                       "data, run `holdwater rescue --dry-run`, which finds the one that has it.");
     } else {
         buf_append_lit(&judge->text, "the servers have not elected a meta leader yet");
     }
