@@ -19,7 +19,7 @@ from replicas import (
     writing,
 )
 from rig import SYSTEM, ask, healthy_cluster
-from room_tests import fill, refusal, until_reported
+from room_tests import fill, refusal, until_counted
 from run import test
 from server import until
 
@@ -131,7 +131,7 @@ def new_streams_avoid_a_full_server(context):
         full.reload(more=full.more.replace("on:n1", "n1"))
         configure(wire, "CREATE", "BIG", 1, ["n1"])
         fill(wire, "BIG", 1000)
-        until_reported(cluster, full, 1000)
+        until_counted(full, 1000)
         leaders = Counter(configure(wire, "CREATE", f"S{at}", 1)["cluster"]["leader"] for at in range(10))
         assert leaders == {"n2": 5, "n3": 5}
 

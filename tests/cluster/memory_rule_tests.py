@@ -22,6 +22,7 @@ from server import until
 
 HOUR = 3600 * 10**9
 KEYS = 400_000  # their index takes more than the limit
+PATIENCE_S = 45  # a server without memory refuses a publish after 30 s at most
 IDS = 300_000  # a snapshot with them takes two thirds of the limit
 
 
@@ -79,7 +80,7 @@ def a_leader_refuses_messages_for_which_its_followers_have_no_memory(context):
         def fill_up(wire):
             """A follower on a busy machine may free memory only after it has refused."""
             nonlocal stored
-            count, error = publish_all(leader.client_port, messages)
+            count, error = publish_all(leader.client_port, messages, PATIENCE_S)
             stored += count
             assert (error["err_code"], error["description"]) == (10023, FULL)
             return "memory is full" in why_not_created(wire)
@@ -93,9 +94,10 @@ def a_leader_refuses_messages_for_which_its_followers_have_no_memory(context):
                     assert "memory is back" in cluster[host].log_text()[full_at[host] :]
             config = ask(wire, "STREAM.INFO.I")["config"] | {"duplicate_window": 10**9}
             ask(wire, "STREAM.UPDATE.I", config)
-        until(lambda: publish_all(leader.client_port, [(b"i", b"", b"v")])[0], "writes to resume")
+        last = [(b"i", b"", b"v")]
+        until(lambda: publish_all(leader.client_port, last, PATIENCE_S)[0], "writes to resume")
         for follower in followers:
-            until_current(follower, stored + 1)
+            until(lambda m=follower: m.get("/jsz")["messages"] == leader.get("/jsz")["messages"] > stored)
             assert peak(follower) < LIMIT
 
 

@@ -1,7 +1,7 @@
 """Streams that move or get more replicas, and the limits of servers and accounts."""
 
 from regions import SuperCluster
-from replicas import configure, lead_catalog_from, until_on
+from replicas import administer, configure, lead_catalog_from, until_on
 from replicated import publish_many
 from rig import ask, store
 from run import test
@@ -13,7 +13,7 @@ def fill(wire, name, kilobytes):
 
 
 def until_reported(regions, server, kilobytes):
-    """All servers have heard twice that it holds so much, and so have heard of its streams."""
+    """All servers have heard twice that it holds so much."""
 
     def reports():
         pages = (other.get("/clusterz")["cluster"]["servers"] for other in regions)
@@ -25,6 +25,16 @@ def until_reported(regions, server, kilobytes):
         configure(wire, "CREATE", server.name, 1, [server.name])
         publish_many(wire, [(server.name, "x")])
     until(lambda: min(reports()) > before, reports)
+
+
+def until_counted(server, kilobytes):
+    """Placement counts so much for the server's streams, whose sizes it hears to within 3 %."""
+
+    def counted():
+        servers = administer(server, "META.BALANCE.PLAN").get("servers", [])
+        return sum(one["bytes"] for one in servers if one["name"] == server.name)
+
+    until(lambda: counted() >= kilobytes * 970, counted)
 
 
 def tagged(regions):
@@ -51,7 +61,7 @@ def a_stream_goes_only_to_servers_with_room_for_its_messages(context):
             configure(wire, "CREATE", name, 1, [large.name])
             configure(wire, "UPDATE", name, 1)
             fill(wire, name, kilobytes)
-        until_reported(regions, large, 2400)
+        until_counted(large, 2400)
 
         for subject, body in (
             ("STREAM.UPDATE.BIG", {"name": "BIG", **to_west}),

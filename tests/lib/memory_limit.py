@@ -49,9 +49,12 @@ def with_ids(subject, numbers):
     return ((subject, header % name(number), b"v") for number in numbers)
 
 
-def publish_all(port, messages):
+def publish_all(port, messages, patience_s=None):
     """(subject, headers, payload), many at once. Returns how many were stored, and the first
-    refusal or None. After a refusal it sends no more."""
+    refusal or None. After a refusal it sends no more.
+
+    An election leaves the publishes in flight without an answer. With patience_s it gives them up
+    after that silence, as a client does, and more may be stored than it has counted."""
     messages, sent, stored, answered, error = iter(messages), 0, 0, 0, None
     with Wire(port) as wire:
         wire.sub(inbox := f"acks{random.getrandbits(48)}")
@@ -66,7 +69,13 @@ def publish_all(port, messages):
             )
             sent += len(batch)
             while sent - answered > (WINDOW if batch else 0):
-                lines = wire.lines()
+                try:
+                    lines = wire.lines(patience_s)
+                except TimeoutError:
+                    if not patience_s:
+                        raise
+                    answered = sent
+                    break
                 assert b"NATS/1.0 503" not in lines, "no stream takes the messages"
                 answers = [line for line in lines if line.startswith(b"{")]
                 refusals = [line for line in answers if b'"error"' in line]

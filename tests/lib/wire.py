@@ -66,9 +66,9 @@ class Wire:
         del self.buffer[:length + 2]
         return data
 
-    def lines(self):
+    def lines(self, timeout=None):
         """All that have come, as bytes, and one at least. Server PINGs are answered."""
-        end = time.monotonic() + HANG_S
+        end = time.monotonic() + (timeout or HANG_S)
         while b"\r\n" not in self.buffer:
             self._fill(end)
         lines = self._cut(self.buffer.rfind(b"\r\n")).split(b"\r\n")
