@@ -161,7 +161,7 @@ def nginx_repeats_a_lock_whose_server_died_after_the_commit(context):
 @test(servers=(1,))
 def nginx_reaches_ports_with_the_certificates_of_init(context):
     with tempfile.TemporaryDirectory() as folder:
-        subprocess.run([context.binary, "init", "--hosts=a", "--other-names=s3.example,127.0.0.1", "--out", folder], check=True, capture_output=True)
+        subprocess.run([context.binary, "init", "--hosts=a", "--other-names=files.example,127.0.0.1", "--out", folder], check=True, capture_output=True)
         tls = f'tls {{ cert_file: "{folder}/a/server.pem", key_file: "{folder}/a/server.key" }}'
         with context.start(s3=tls) as servers, nginx([servers[0]] * 3, f"{folder}/a") as proxy:
             trust = ssl.create_default_context(cafile=f"{folder}/a/ca.pem")

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from machines import HOMES, Machines
 from production import HOME, HOSTS, PROFILE, s3_client
-from runbook import commands_by_section
+from runbook import PAGE, commands_by_section
 
 from server import Server
 
@@ -61,6 +61,8 @@ def is_healthy(said):
 
 def follow_pages(operator):
     operator.run(SET_UP)
+    operator.run("export AWS_ACCESS_KEY_ID=backup AWS_SECRET_ACCESS_KEY=backup-secret AWS_CA_BUNDLE=/etc/ssl/certs/ca-certificates.crt\n"
+                 + commands_by_section(PAGE.with_name("backup.md"))["Protect the backup bucket"][0])
     assert "the drill has passed" in operator.follow("Check the backups")
 
     operator.run("""ssh n1.example 'printf "#!/bin/sh\\ncat service.log" | install /dev/stdin /usr/bin/journalctl'

@@ -218,8 +218,8 @@ static void print_text(const RestoreCommand *command, const char *error) {
         (void)printf("%lld of these messages have since expired or been consumed\n",
                      restore->removed);
     if (restore->next_seq)
-        (void)printf("New writes get sequences from %lld on. Restart its watchers: they may keep "
-                     "keys that are lost\n",
+        (void)printf("New writes get sequences from %lld on. Restart its watchers: they may still "
+                     "have values from after that time\n",
                      restore->next_seq);
     else if (restore->reuses_sequences)
         print_safely(stdout,
