@@ -115,7 +115,9 @@ static void check_storage(OwnCheck *check, const JetStream *js, Storage storage)
 
     if (limit < 0 || (!is_full && !is_near(stored, (uint64_t)limit)))
         return;
-    const Slice next = OWN_TEXT(check, "Raise %s and reload, or " PURGE_REMEDY ".", option);
+    const Slice next =
+        OWN_TEXT(check, "Raise %s and reload, %sor " PURGE_REMEDY ".", option,
+                 is_full && stored < (uint64_t)limit ? "lower a stream's max_bytes, " : "");
     if (is_full)
         own_check_add(check, FINDING_STORAGE_FULL,
                       OWN_TEXT(check,
