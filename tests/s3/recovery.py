@@ -12,6 +12,7 @@ from runbook import PAGE, commands_by_section
 
 from server import Server
 
+AS_BACKUP_ADMINISTRATOR = "export AWS_ACCESS_KEY_ID=backup AWS_SECRET_ACCESS_KEY=backup-secret AWS_CA_BUNDLE=/etc/ssl/certs/ca-certificates.crt"
 SET_UP = """
 hosts="n1.example n2.example n3.example"
 systemctl mask holdwater
@@ -59,10 +60,19 @@ def is_healthy(said):
     return "Status: ok" in said and said.count("backed up to s3://") == 3
 
 
+def get_deleted_backups(operator):
+    """Times of versions count in seconds, so one must pass on each side of the chosen time."""
+    when = operator.run("sleep 1; date -u +%FT%TZ; sleep 1").strip()
+    operator.run(f"{AS_BACKUP_ADMINISTRATOR}; aws --endpoint-url https://s3.example s3 rm --recursive s3://backups/holdwater")
+    (commands,) = commands_by_section(PAGE.parents[1] / "reference/repairs.md")["Deleted backups"]
+    operator.run(commands.replace("2026-12-01T09:00:00Z", when))
+    assert "KV_config" in operator.run("holdwater backup --drill recovered --key-file cluster/operator/store-key")
+
+
 def follow_pages(operator):
     operator.run(SET_UP)
-    operator.run("export AWS_ACCESS_KEY_ID=backup AWS_SECRET_ACCESS_KEY=backup-secret AWS_CA_BUNDLE=/etc/ssl/certs/ca-certificates.crt\n"
-                 + commands_by_section(PAGE.with_name("backup.md"))["Protect the backup bucket"][0])
+    (protect,) = commands_by_section(PAGE.with_name("backup.md"))["Protect the backup bucket"]
+    operator.run(f"{AS_BACKUP_ADMINISTRATOR}\n{protect}")
     assert "the drill has passed" in operator.follow("Check the backups")
 
     operator.run("""ssh n1.example 'printf "#!/bin/sh\\ncat service.log" | install /dev/stdin /usr/bin/journalctl'
@@ -91,6 +101,7 @@ def follow_pages(operator):
     assert is_healthy(said), said
     operator.check([*HOSTS[:2], "n4.example"])
     assert "the drill has passed" in operator.follow("Check the backups")
+    get_deleted_backups(operator)
 
 
 def main(binary, folder):
