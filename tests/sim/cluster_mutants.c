@@ -37,6 +37,7 @@ const ClusterMutant cluster_mutants[CLUSTER_MUTATIONS] = {
     [NO_CATALOG_COMMIT_NOTE] = {"apply entries of the catalog without a note"},
     [EXPIRE_WITHOUT_ENTRY] = {"expire messages without an entry"},
     [READ_WITHOUT_QUORUM] = {"confirm a read without a quorum", "quiet_leader_is_cut_off"},
+    [REFUSE_WITHOUT_QUORUM] = {"refuse a swap without a quorum", "cut_off_leader_refuses_no_swap"},
     [MISS_NO_PULSE] = {"never miss a server", "quiet_leader_dies"},
     [FILL_WITHOUT_REMOVALS] = {"fill without the list of removed messages",
                                "snapshot_meets_entries"},
@@ -180,7 +181,8 @@ void mutant_replica_cut(Replica *replica, uint64_t index) {
 WRAP(journal_confirm);
 void mutant_journal_confirm(Journal *journal, JournalGroup *group, JournalRead *read) {
     real_journal_confirm(journal, group, read);
-    if (cluster_mutation == READ_WITHOUT_QUORUM && group->replica)
+    if ((cluster_mutation == READ_WITHOUT_QUORUM || cluster_mutation == REFUSE_WITHOUT_QUORUM) &&
+        group->replica)
         read->index = group->index_applied;
 }
 

@@ -109,6 +109,7 @@ if has_clusters
     'cluster_scenarios.c',
     'cluster_sim.c',
     'cluster_state_scenarios.c',
+    'cluster_sync_scenarios.c',
     'cluster_transfers.c',
     'cluster_txn_scenarios.c',
     'cluster_watch.c',

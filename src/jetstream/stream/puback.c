@@ -14,6 +14,8 @@
 enum { ACK_BYTES_MAX = 2 * LIMIT_NAME_BYTES + 96 };
 /* Further ones go at once, so that readers can still wait. */
 enum { HELD_REFUSALS_MAX = STATE_WAITS_MAX / 2 };
+/* Further ones take an entry. They leave most of the room to refusals that cannot. */
+enum { EARLY_REFUSALS_MAX = HELD_REFUSALS_MAX / 10 };
 
 #define REFUSAL_WAIT_NS ((int64_t)4 * NS_PER_S)
 
@@ -163,6 +165,19 @@ void puback_refuse(Stream *stream, Slice reply, ApiError error) {
     puback_write_error(&text, stream, error);
     puback_text(stream, reply, buf_slice(&text), error.is_unsure);
     buf_done(&text);
+}
+
+bool puback_refuse_when_confirmed(Stream *stream, Slice reply, ApiError error) {
+    if (!reply.len || stream->config->no_ack)
+        return true;
+    if (stream->parts->intake.held_refusals >= EARLY_REFUSALS_MAX)
+        return false;
+    Buf text = {0};
+    puback_write_error(&text, stream, error);
+    const bool is_held =
+        hold_refusal(stream, &(Message){.subject = reply, .payload = buf_slice(&text)});
+    buf_done(&text);
+    return is_held;
 }
 
 void puback_too_many(Stream *stream, Slice reply) {

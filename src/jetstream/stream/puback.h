@@ -13,6 +13,9 @@ void puback_send(Stream *stream, Slice reply, uint64_t seq, bool is_duplicate);
 /* Of a counter: with the total that payload says. */
 void puback_send_counted(Stream *stream, Slice reply, uint64_t seq, Slice payload);
 void puback_refuse(Stream *stream, Slice reply, ApiError error);
+/* For a leader that has decided by its state: it answers only when a majority has confirmed its
+ * lead. False: too many wait for that, and nothing is sent. */
+MUST_CHECK bool puback_refuse_when_confirmed(Stream *stream, Slice reply, ApiError error);
 /* The parts of an answer: the refusal's JSON; sending. */
 void puback_write_error(Buf *out, Stream *stream, ApiError error);
 void puback_send_bytes(Stream *stream, Slice reply, Slice headers, Slice payload);

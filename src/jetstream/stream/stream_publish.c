@@ -6,6 +6,8 @@
 #include "jetstream/call/restriction.h"
 #include "jetstream/stream/batch/stream_batch.h"
 #include "jetstream/stream/batch/stream_fast.h"
+#include "jetstream/stream/entry_blocks.h"
+#include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/handoff.h"
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/puback_current.h"
@@ -220,6 +222,34 @@ static void decide_one(Stream *stream, const Message *message, const Record *dra
         refuse_one(stream, message, (Slice){0}, ask, &verdict);
 }
 
+/* An entry that this leader appended now would meet the state as it is. */
+static bool has_final_state(Stream *stream, const Record *draft) {
+    const JournalGroup *group = &stream->group;
+    return group->in_flight == 0 && group->index_applied == group->index_last && !group->pause &&
+           stream->hold == HOLD_NONE && !group->offline && draft_has_blocks(stream, draft) &&
+           stream_first_due(stream) > draft->time_ns;
+}
+
+/* Refuses a compare-and-swap like a linearizable read, with a round trip and no sync. False: it
+ * takes an entry. So do those that compete with others, those that need the time or the disk for
+ * their answer, and all during a step-down, which waits for entries only. */
+static bool refuse_without_entry(Stream *stream, const Message *message, const Record *draft,
+                                 const PubHeaders *ask) {
+    if (!stream->group.replica || !(ask->expected_subject_seq.len || ask->expected_last_seq.len) ||
+        stream->parts->race || ask->lease.len || ask->lease_ended.len || ask->want_current.len ||
+        message->trace || map64_get(&stream->js->step_downs, stream->group.id) ||
+        !has_final_state(stream, draft) || expected_search_is_needed(stream, ask))
+        return false;
+    PubVerdict verdict;
+    /* Without texts, it does not count a refusal that the entry would count again. */
+    stream_decide(&(PubCase){.stream = stream, .message = draft, .ask = ask}, &verdict);
+    if (verdict.error.code != JSStreamWrongLastSequenceErrF)
+        return false;
+    return puback_refuse_when_confirmed(
+        stream, message->reply,
+        api_error_with_u64(turn_of(stream), JSStreamWrongLastSequenceErrF, verdict.current_seq));
+}
+
 static void publish_one(Stream *stream, const Message *message, const PubHeaders *ask) {
     Slice reply = message->reply;
     PubVerdict verdict = {.error = stream_check_alone(stream, message)};
@@ -246,6 +276,8 @@ static void publish_one(Stream *stream, const Message *message, const PubHeaders
             refuse_one(stream, message, draft.subject, ask, &verdict);
         return;
     }
+    if (ask && refuse_without_entry(stream, message, &draft, ask))
+        return;
     ProposalContext context = {.kind = PROPOSED_PUBLISH,
                                .data = stream->config->no_ack ? (Slice){0} : reply};
     if (__builtin_expect(message->trace != NULL, 0)) {
