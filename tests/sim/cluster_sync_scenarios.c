@@ -1,5 +1,6 @@
 /* Runs that count what a request writes to the log, and that it saves no write that it needs. */
 #include "cluster_stage.h"
+#include "jetstream/consumer/consumer.h"
 #include "jetstream/stream/stream_parts.h"
 
 static Stream *stream_on(unsigned n) {
@@ -112,11 +113,115 @@ static void swaps_are_answered_during_a_step_down(void) {
     cluster_finish();
 }
 
+/* ---- deliveries and acks ---- */
+
+static uint64_t delivered_by(const ConsumerSet *set) {
+    return consumer_set_find(set, LIT("D"))->delivered.sseq;
+}
+
+static bool has_ended_turn_of(uint64_t seq) {
+    const Consumer *consumer = consumer_set_find(stream_on(a)->serving, LIT("D"));
+    return consumer->delivered.sseq == seq && !task_is_listed(&consumer->delta->soon);
+}
+
+/* Returns the sequence, after the turn in which A has sent the message. */
+static uint64_t fetch(void) {
+    const uint64_t seq = delivered_by(stream_on(a)->serving) + 1;
+
+    (void)client_ask(a, book, "$JS.API.CONSUMER.MSG.NEXT.S0.D", "1");
+    for (const uint64_t until_ms = world.now_ms + SETTLE_MS; !has_ended_turn_of(seq); world_step(1))
+        if (world.now_ms > until_ms)
+            seed_fail("message %" PRIu64 " is not delivered", seq);
+    return seq;
+}
+
+static void ack(uint64_t seq) {
+    char subject[64];
+    (void)snprintf(subject, sizeof subject, "$JS.ACK.S0.D.1.%" PRIu64 ".%" PRIu64 ".0.0", seq, seq);
+    must(client_ask(a, book, subject, ""), "an ack");
+}
+
+/* A round of the simulation takes 1 ms, and an ack takes several. So A's clock runs slower. */
+static void fetch_and_ack_at_once(uint64_t entries) {
+    const uint64_t index = stream_on(a)->group.index_last;
+    const unsigned rate = world.servers[a].clock_per_1000;
+
+    world.servers[a].clock_per_1000 = 100;
+    ack(fetch());
+    world.servers[a].clock_per_1000 = rate;
+    expect_entries(index, entries);
+}
+
+/* more: members of the consumer's config. Its first message is acknowledged at once. */
+static void begin_with_a_fast_worker(const char *more) {
+    char body[256];
+
+    begin(3);
+    (void)snprintf(body, sizeof body,
+                   "{\"stream_name\":\"S0\",\"config\":{\"durable_name\":\"D\","
+                   "\"ack_policy\":\"explicit\",\"ack_wait\":3600000000000%s}}",
+                   more);
+    must(client_ask(a, book, "$JS.API.CONSUMER.CREATE.S0.D", body), "a consumer");
+    fetch_and_ack_at_once(2);
+}
+
+static void expect_logged_delivery(uint64_t seq) {
+    watch_until_settled(SETTLE_MS);
+    for (unsigned n = 0; n < world.count; n++)
+        if (delivered_by(stream_on(n)->consumers) != seq)
+            seed_fail("n%u does not know of delivery %" PRIu64, n, seq);
+}
+
+static void fast_ack_shares_the_entry_of_its_delivery(void) {
+    begin_with_a_fast_worker("");
+    for (unsigned i = 0; i < 3; i++)
+        fetch_and_ack_at_once(1);
+    cut_all_power();
+    expect_logged_delivery(4);
+    for (unsigned n = 0; n < world.count; n++)
+        if (consumer_set_find(stream_on(n)->consumers, LIT("D"))->floor.sseq != 4)
+            seed_fail("n%u has lost an ack", n);
+    cluster_finish();
+}
+
+static void slow_worker_has_its_deliveries_logged_at_once(void) {
+    begin_with_a_fast_worker("");
+    const uint64_t late = fetch();
+    expect_logged_delivery(late);
+    for (unsigned i = 0; i < 2; i++) { /* without an ack, and after a late one */
+        const uint64_t index = stream_on(a)->group.index_last, seq = fetch();
+        expect_entries(index, 1);
+        world_run(RETRY_MS);
+        ack(seq);
+    }
+    cluster_finish();
+}
+
+static void limited_deliveries_are_logged_at_once(void) {
+    begin_with_a_fast_worker(",\"max_deliver\":3");
+    fetch_and_ack_at_once(2);
+    cluster_finish();
+}
+
+static void step_down_keeps_a_delivery_that_waits_for_its_ack(void) {
+    begin_with_a_fast_worker("");
+    const bool is_first = pick(2);
+    const Request *step_down = is_first ? client_step_down(a, book) : NULL;
+    const uint64_t seq = fetch();
+    must(is_first ? step_down : client_step_down(a, book), "a step-down");
+    expect_logged_delivery(seq);
+    cluster_finish();
+}
+
 const ClusterScenario cluster_sync_scenarios[] = {
     SCENARIO(refused_swap_needs_no_disk),
     SCENARIO(swap_waits_for_a_write_in_flight),
     SCENARIO(swap_sees_no_expired_message),
     SCENARIO(cut_off_leader_refuses_no_swap),
     SCENARIO(swaps_are_answered_during_a_step_down),
+    SCENARIO(fast_ack_shares_the_entry_of_its_delivery),
+    SCENARIO(slow_worker_has_its_deliveries_logged_at_once),
+    SCENARIO(limited_deliveries_are_logged_at_once),
+    SCENARIO(step_down_keeps_a_delivery_that_waits_for_its_ack),
     {0},
 };

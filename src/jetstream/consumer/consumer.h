@@ -1,7 +1,8 @@
 /* Consumer: a position in a stream, and who gets what lies behind it. Private to consumer/.
  *
  * All on the stream's home. Parts that most consumers lack are allocated when first needed: an idle
- * watcher stays below 1 KB. Deliveries act in memory at once and are logged at the end of the turn.
+ * watcher stays below 1 KB. Deliveries act in memory at once and are logged at the end of the turn,
+ * or with their acks (DELIVERY_WAIT_NS).
  * Acks of a logged consumer are logged too, and act when that entry is applied; an unlogged
  * consumer (memory stream, or mem_storage) acts at once. A restart ends it, unless its stream's
  * roster has its definition. */
@@ -63,14 +64,22 @@ typedef struct Pacing {
     uint64_t due_ns;         /* nothing before; 0 = now */
 } Pacing;
 
+/* The log has one write in flight, so an ack that comes during the sync of its delivery waits for
+ * two syncs. While a consumer's acks come within this time, a first delivery waits as long for an
+ * entry to share. A leader that dies meanwhile leaves it unlogged. It is shorter than a step-down.
+ */
+#define DELIVERY_WAIT_NS ((uint64_t)5 * NS_PER_MS)
+
 /* What is to be logged at the end of the turn. */
 typedef struct Delta {
     Consumer *consumer;
     DeltaWriter writer;
     Buf replies; /* NUL separated: who asked for the answer to an ack */
     Task soon;
+    Timer late;             /* while it has only deliveries that wait */
     uint64_t consumed_sseq; /* ack none: the entries up to here are applied */
     uint32_t resets;        /* not applied yet, or not answered yet */
+    bool has_fast_acks;     /* the last one came within DELIVERY_WAIT_NS */
 } Delta;
 
 typedef struct Pull Pull;

@@ -206,16 +206,19 @@ void consumer_ack_refused(Consumer *consumer, DeltaKind kind, uint64_t sseq) {
     }
 }
 
-/* Of single messages only, as nats-server does. ack_time: since the delivery that is acknowledged,
- * as far as its deadline tells. */
+/* Since its last delivery, as far as its deadline tells. */
+static int64_t ack_time_of(const Consumer *consumer, const PendingEntry *entry) {
+    const int64_t wait_ns = consumer_ack_wait(consumer, entry->deliveries);
+    return entry->due_ns ? (int64_t)(consumer->home->now_ns - entry->due_ns) + wait_ns : wait_ns;
+}
+
+/* Of single messages only, as nats-server does. */
 static void sample(Consumer *consumer, const PendingEntry *entry, const AckTokens *tokens) {
     uint8_t percent = consumer->options->sample_percent;
     if (entry == NULL || percent == 0 || consumer->ack_policy != ACK_EXPLICIT ||
         (percent < 100 && rand_below(&consumer->home->rand, 100) >= percent))
         return;
-    int64_t wait_ns = consumer_ack_wait(consumer, entry->deliveries);
-    int64_t ack_time_ns =
-        entry->due_ns ? (int64_t)(consumer->home->now_ns - entry->due_ns) + wait_ns : wait_ns;
+    const int64_t ack_time_ns = ack_time_of(consumer, entry);
     consumer_advise_ack(consumer, tokens->dseq, tokens->sseq, tokens->deliveries,
                         ack_time_ns > 0 ? ack_time_ns : 0);
 }
@@ -231,8 +234,11 @@ static void ack_explicit(Consumer *consumer, const AckTokens *tokens, Slice repl
         consumer_send_empty(consumer, reply);
         return;
     }
-    if (entry)
+    if (entry) {
+        consumer_need_delta(consumer)->has_fast_acks =
+            (uint64_t)ack_time_of(consumer, entry) < DELIVERY_WAIT_NS;
         flag_acking(consumer, entry);
+    }
     /* A client can send any consumer sequence, and an entry cannot hold the largest. */
     uint64_t last_dseq = consumer->delivered.dseq;
     consumer_log_op(consumer, DELTA_ACK, tokens->dseq < last_dseq ? tokens->dseq : last_dseq,

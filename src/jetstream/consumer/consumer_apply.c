@@ -16,12 +16,19 @@ static void on_end_of_turn(Task *task) {
         consumer_log_flush(consumer);
 }
 
+static void on_no_ack(Timer *timer) {
+    Delta *delta = CONTAINER_OF(timer, Delta, late);
+    delta->has_fast_acks = false;
+    on_end_of_turn(&delta->soon);
+}
+
 Delta *consumer_need_delta(Consumer *consumer) {
     if (consumer->delta == NULL) {
         consumer->delta = mem_zalloc(sizeof *consumer->delta);
         consumer->delta->consumer = consumer;
         consumer->delta->consumed_sseq = consumer->delivered.sseq;
         task_init(&consumer->delta->soon, on_end_of_turn);
+        timer_init(&consumer->delta->late, on_no_ack);
     }
     return consumer->delta;
 }
@@ -31,6 +38,7 @@ void consumer_delta_free(Consumer *consumer) {
     if (delta == NULL)
         return;
     task_cancel(&delta->soon);
+    timer_cancel(consumer->home, &delta->late);
     buf_done(&delta->writer.ops);
     buf_done(&delta->replies);
     mem_free(delta);
@@ -99,6 +107,12 @@ static void retell(Consumer *consumer) {
     *since = whole;
 }
 
+/* An unlogged delivery would not count against max_deliver. */
+static bool may_delivery_wait(const Consumer *consumer) {
+    return consumer->delta->has_fast_acks && consumer_config(consumer)->max_deliver <= 0 &&
+           !consumer->is_deleting && stream_may_delay_deliveries(consumer_stream(consumer));
+}
+
 void consumer_log_op(Consumer *consumer, DeltaKind kind, uint64_t dseq, uint64_t sseq,
                      uint64_t count) {
     if (consumer->is_gone || !consumer->is_started)
@@ -107,7 +121,12 @@ void consumer_log_op(Consumer *consumer, DeltaKind kind, uint64_t dseq, uint64_t
         return;
     Delta *delta = consumer_need_delta(consumer);
     delta_add(&delta->writer, &(DeltaOp){kind, dseq, sseq, count});
-    worker_run_this_turn(consumer->home, &delta->soon);
+    if (kind == DELTA_DELIVERED && (task_is_listed(&delta->soon) || timer_is_set(&delta->late)))
+        return;
+    if (kind == DELTA_DELIVERED && may_delivery_wait(consumer))
+        timer_set(consumer->home, &delta->late, consumer->home->now_ns + DELIVERY_WAIT_NS);
+    else
+        worker_run_this_turn(consumer->home, &delta->soon);
 }
 
 void consumer_log_reply(Consumer *consumer, Slice reply) {
@@ -142,6 +161,7 @@ void consumer_log_flush(Consumer *consumer) {
     if (delta == NULL || delta_is_empty(&delta->writer))
         return;
     task_cancel(&delta->soon);
+    timer_cancel(consumer->home, &delta->late);
     if (!consumer->is_logged) {
         delta_clear(&delta->writer);
         consume_up_to(consumer, consumer->delivered.sseq);

@@ -14,6 +14,8 @@ typedef struct ConsumerProposal {
 void stream_propose_consumer(Stream *stream, const ConsumerProposal *proposal);
 /* False: what is proposed now is refused for certain. */
 bool stream_log_works(const Stream *stream);
+/* Entries wait for syncs, other replicas would take over, and no step-down is under way. */
+bool stream_may_delay_deliveries(const Stream *stream);
 /* The stream logs only the definitions of its consumers, in a roster (stream/roster.h). */
 bool stream_uses_roster(const Stream *stream);
 bool stream_roster_has(const Stream *stream, Slice name);

@@ -22,6 +22,12 @@ bool stream_log_works(const Stream *stream) {
     return journal_health(stream->js->journal) != ERR_IO;
 }
 
+bool stream_may_delay_deliveries(const Stream *stream) {
+    return stream->group.replica && stream->config->num_replicas > 1 &&
+           stream->js->options->journal.log.sync_interval_ns == 0 &&
+           !map64_get(&stream->js->step_downs, stream->group.id);
+}
+
 uint64_t stream_first_unaged(Stream *stream) {
     return stream_skip_aged(stream, stream->state.first_seq);
 }
