@@ -85,16 +85,22 @@ class Generator:
 
 @contextmanager
 def started(
-    binary: str, count: int, jetstream: str | None, conf: str = ""
+    binary: str,
+    count: int,
+    jetstream: str | None,
+    conf: str = "",
+    env: dict[str, str] | None = None,
 ) -> Iterator[list[Server]]:
     """jetstream: more lines for that block of the configuration; None turns JetStream off."""
     if count == 1:
-        with Server(binary, conf, jetstream=jetstream is not None and f"{jetstream}\n") as server:
+        block = jetstream is not None and f"{jetstream}\n"
+        with Server(binary, conf, jetstream=block, env=env) as server:
             yield [server]
         return
     cluster = Cluster(binary, count, conf=conf, jetstream=True, room=jetstream)
     for member in cluster:
         member.routes = [other.route for other in cluster]
+        member.env.update(env or {})
     with cluster:
         cluster.until_healthy()
         yield list(cluster)

@@ -1,0 +1,118 @@
+#!/usr/bin/env python3
+"""What applications call all day, by the Go client on three replicas, beside nats-server. Needs Go.
+
+nats-server keeps its defaults, and so acknowledges messages without a sync."""
+
+import argparse
+import json
+import subprocess
+import sys
+import tempfile
+from functools import partial
+from pathlib import Path
+
+from harness import ROOT, Figures, Server, Wire, ask, started, stretched, until
+
+# So long that the rest of a call's time is small beside one sync, or one round trip.
+COUNTING_DELAY_US = 100_000
+COUNTING_WORDS = ("-time", "0s", "-least", "7")
+
+
+class Bench:
+    def __init__(self, options: argparse.Namespace, generator: Path) -> None:
+        self.options = options
+        self.generator = generator
+        self.has_failed = False
+
+    def call(self, servers: list[Server], *words: str) -> dict[str, Figures]:
+        """Returns the figures of the calls by their names."""
+        urls = ",".join(f"nats://127.0.0.1:{server.port}" for server in servers)
+        command = [str(self.generator), "-servers", urls, "-only", self.options.only, *words]
+        done = subprocess.run(command, stdout=subprocess.PIPE, text=True)
+        self.has_failed |= done.returncode != 0
+        rows = map(json.loads, done.stdout.splitlines())
+        return {row.pop("name"): row for row in rows}
+
+    def run(self, binary: str, delay_us: int, *words: str) -> dict[str, Figures]:
+        env = {}
+        if delay_us:
+            library = str(self.options.slow_disk.resolve())
+            env = {"LD_PRELOAD": library, "DISK_DELAY_US": str(delay_us)}
+        with started(binary, 3, "", env=env) as servers:
+            return self.call(servers, *words)
+
+    def run_far_apart(self) -> dict[str, Figures]:
+        """The client's server leads the catalog and the streams."""
+        with stretched(self.options.binary, COUNTING_DELAY_US / 1e6) as (cluster, _):
+            leader = cluster[cluster["n1"].get("/jsz")["meta_cluster"]["leader"]]
+            self.call([leader], "-only", "^$")  # creates the streams
+            with leader.wire() as wire:
+                for stream in ask(wire, "STREAM.NAMES")["streams"]:
+                    until(partial(move_leader, wire, stream, leader.name), f"the lead of {stream}")
+            return self.call([leader], *COUNTING_WORDS)
+
+    def compare(self, clients: int) -> None:
+        words = ["-clients", str(clients), "-time", f"{self.options.time}s"]
+        theirs = self.run(self.options.other, 0, *words) if self.options.other else {}
+        for delay_us in self.options.delay_us:
+            print(f"\nClients: {clients}. Added to each sync of Holdwater: {delay_us} µs.\n")
+            print("| Call | Per second | p50 / p99, ms | nats-server | p50 / p99, ms | Ratio |")
+            print("|---" + "|--:" * 5 + "|")
+            for name, ours in self.run(self.options.binary, delay_us, *words).items():
+                beside = "| |"
+                if other := theirs.get(name):
+                    beside = f"{cells(other)} | {ours['ops_s'] / other['ops_s']:.2f}"
+                print(f"| {name} | {cells(ours)} | {beside} |", flush=True)
+
+    def count(self) -> None:
+        slow = self.run(self.options.binary, COUNTING_DELAY_US, *COUNTING_WORDS)
+        far = self.run_far_apart()
+        print("| Call | Messages of the client | Syncs in a row | Round trips between servers |")
+        print("|---" + "|--:" * 3 + "|")
+        for name in filter(far.__contains__, slow):
+            syncs, trips = (run[name]["min_ms"] * 1000 / COUNTING_DELAY_US for run in (slow, far))
+            print(f"| {name} | {slow[name]['sent']:.0f} | {syncs:.1f} | {trips:.1f} |")
+
+
+def move_leader(wire: Wire, stream: str, server: str) -> bool:
+    """Returns whether that server leads the stream already."""
+    if ask(wire, f"STREAM.INFO.{stream}")["cluster"].get("leader") == server:
+        return True
+    wire.api(f"STREAM.LEADER.STEPDOWN.{stream}", {"placement": {"preferred": server}})
+    return False
+
+
+def cells(figures: Figures) -> str:
+    failed = f" ({figures['failed']} failed)" if figures["failed"] else ""
+    return f"{figures['ops_s']:.0f}{failed} | {figures['p50_ms']:.2f} / {figures['p99_ms']:.1f}"
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--binary", required=True)
+    parser.add_argument("--other", help="nats-server")
+    parser.add_argument("--clients", type=int, nargs="+", default=[1, 30])
+    parser.add_argument(
+        "--delay-us", type=int, nargs="+", default=[0, 1000], help="added to each of our syncs"
+    )
+    parser.add_argument("--slow-disk", type=Path, default=ROOT / "build/bench/libslow_disk.so")
+    parser.add_argument("--time", type=float, default=1.5, help="seconds for each call")
+    parser.add_argument("--only", default="", help="a pattern for the names of calls")
+    parser.add_argument("--count", action="store_true", help="count syncs and round trips instead")
+    options = parser.parse_args()
+    if (options.count or any(options.delay_us)) and not options.slow_disk.is_file():
+        sys.exit(f"{options.slow_disk} is missing: ninja -C build bench/libslow_disk.so")
+    with tempfile.TemporaryDirectory() as folder:
+        bench = Bench(options, Path(folder, "everyday"))
+        build = ["go", "build", "-buildvcs=false", "-o", str(bench.generator)]
+        subprocess.run(build, cwd=ROOT / "bench/everyday", check=True)
+        if options.count:
+            bench.count()
+        else:
+            for clients in options.clients:
+                bench.compare(clients)
+    sys.exit(bench.has_failed)
+
+
+if __name__ == "__main__":
+    main()
