@@ -413,6 +413,22 @@ static void compare_and_swap(unsigned via, Book *book) {
     (void)send_value(via, value);
 }
 
+static void on_swap_in_vain(const Request *request, const Answer *answer) {
+    const uint64_t last = number_after(answer->payload, "wrong last sequence: ");
+    if (answer->is_success)
+        seed_fail("%s takes a swap of a sequence that it never had", request->book->name);
+    if (last != UINT64_MAX)
+        ledger_note_read(request->book, request->key, request->number, last);
+}
+
+/* Its refusal names the key's last sequence, as a linearizable read would. */
+static void swap_in_vain(unsigned via, Book *book) {
+    const unsigned key = pick(KEYS);
+    (void)ask(via, (Request){book, on_swap_in_vain, .key = key, .number = book->last_of_key[key]},
+              text("s%u.%u", book->number, key), "Nats-Expected-Last-Subject-Sequence: 1000000",
+              "");
+}
+
 static void publish_batch(unsigned via, Book *book) {
     char payload[PAYLOAD_BYTES_MAX];
     for (unsigned at = 1, count = 2 + pick(3), id = ledger.value_count; at <= count; at++) {
@@ -784,6 +800,8 @@ void client_do_anything(unsigned via, Book *book) {
         (void)client_pull(via, book, 1 + pick(5));
     else if (what < 8)
         ack_some(via);
+    else if (what < 10 && book->kind == BOOK_BUCKET)
+        swap_in_vain(via, book);
     else if (what < 16 && book->kind == BOOK_BUCKET)
         compare_and_swap(via, book);
     else if (what < 9 && book->kind == BOOK_LOG && book->last_seq > 4)
