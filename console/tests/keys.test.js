@@ -139,7 +139,7 @@ accounts { A { jetstream: on, users: [{ user: app, password: x }] }, $SYS { user
     await user.sees("cannot publish to stream ORDERS");
     await seesGrants(["--kv flags:rw", ...kept, "--sub events.>"]);
     await user.seesColumn("Keys", ["never"], 4);
-    await assert.rejects(order(second), /lacks --pub orders.new/);
+    await assert.rejects(order(second), /Permissions Violation for Publish to "orders.new"/);
     assert.deepEqual(await shownLogin(), second);
   },
 };

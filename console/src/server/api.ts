@@ -1,6 +1,7 @@
 // Requests to JetStream and to services, and their failures in words for people.
 import type { PubAck } from "@nats-io/jetstream";
 import {
+  createInbox,
   headers,
   type Msg,
   type Payload,
@@ -17,6 +18,7 @@ import { connection, signedInKey, violation } from "./session";
 export const TIMEOUT_MS = 30_000;
 const UNAVAILABLE = 10008;
 const ACCOUNT_WITHOUT_JETSTREAM = 10039;
+const KEY_LACKS_GRANT = 19120;
 export const NO_MESSAGE = 10037;
 export const WRONG_LAST_SEQUENCE = 10071;
 
@@ -47,13 +49,9 @@ export function explain(error: unknown, subject: string): unknown {
   const cause = error instanceof RequestError ? error.cause : error;
   if (cause instanceof PermissionViolationError) {
     const verb = cause.operation === "publish" ? "publish" : "subscribe";
-    // For a key, the server names the grant behind the subject, but not for a subscription.
     const key = signedInKey();
-    const lack =
-      verb === "publish"
-        ? /": (key .*?)'?$/.exec(cause.message)?.[1]
-        : key && `key ${key} lacks --sub ${cause.subject}`;
-    if (lack) return new LastingError(`The server refuses this: ${lack}.`);
+    if (key && verb === "subscribe")
+      return new LastingError(`The server refuses this: key ${key} lacks --sub ${cause.subject}.`);
     return new LastingError(`Your login may not ${verb} to ${cause.subject}.`);
   }
   if (error instanceof RequestError && error.isNoResponders())
@@ -81,14 +79,35 @@ function check(subject: string, payload: Payload): void {
     throw new LastingError(`The server takes at most ${size(max)} in a message.`);
 }
 
+/** The server names the grant that a key lacks in its answer, but the client ends the request at
+ * the protocol error before that. So this repeats the request with an inbox of its own. */
+async function askForMissingGrant(
+  error: unknown,
+  subject: string,
+  payload: Payload,
+  list: Header[],
+): Promise<Msg> {
+  const cause = error instanceof RequestError ? error.cause : error;
+  if (signedInKey() && cause instanceof PermissionViolationError) {
+    const reply = createInbox();
+    const answers = connection().subscribe(reply, { max: 1, timeout: TIMEOUT_MS });
+    connection().publish(subject, payload, { reply, ...headersOption(list) });
+    for await (const answer of answers) if (answer.data.length) return answer;
+  }
+  throw error;
+}
+
 async function request(subject: string, payload: Payload, list: Header[]): Promise<Msg> {
   check(subject, payload);
   const reply = await connection()
     .request(subject, payload, { timeout: TIMEOUT_MS, ...headersOption(list) })
+    .catch((error: unknown) => askForMissingGrant(error, subject, payload, list))
     .catch((error: unknown) => Promise.reject(explain(error, subject)));
   if (!reply.string().startsWith("{"))
     throw new Error(`A subscriber of ${subject} answered before JetStream did.`);
   const answer = reply.json<{ error?: { err_code: number; description: string } }>();
+  if (answer.error?.err_code === KEY_LACKS_GRANT)
+    throw new LastingError(`The server refuses this: ${answer.error.description}.`);
   if (answer.error) throw new ApiError(answer.error.err_code, answer.error.description);
   return reply;
 }
