@@ -233,7 +233,7 @@ def change_settings(operator):
     operator.follow_with_next_steps("Change a setting")
     until(lambda: "sessions" in operator.run("nats kv ls || true"), "the declared bucket")
     operator.follow("Change a bucket")
-    operator.run("nats kv add config")
+    operator.run("nats kv add config --history 10")  # as production.md created it
     assert json.loads(operator.run("nats stream info KV_config --json"))["config"]["max_bytes"] == 100 << 20
     operator.follow_with_next_steps("Move the backups")
     until(lambda: operator.run("holdwater backup --cluster || true").count("backed up to s3://offsite/") == 3, "the new target")
