@@ -103,8 +103,9 @@ export default {
     await user.reads(health.locator("code"), /holdwater backup --cluster/);
     await user.follow("Streams");
     await user.reads(user.the("region", "Cluster health"), /^Needs attentionn2: .*backup/);
-    n2.reload(`${conf}\nbackup { to: "${n2.dir}/backups", every: "1s" }`);
     await user.follow("Show all findings");
+    await user.reads(health, /^Needs attention/);
+    n2.reload(`${conf}\nbackup { to: "${n2.dir}/backups", every: "1s" }`);
     await user.reads(health, /^Healthy/);
   },
 
