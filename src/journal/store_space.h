@@ -17,10 +17,12 @@ IndexRoom journal_index_room(const Journal *journal);
 
 /* journal_health for clients and operators: a log that has failed for lack of space is full. */
 Status journal_shown_health(const Journal *journal);
-/* What frees a full store. The marker of a deleted key can be as large as the value was. */
-#define STORE_SPACE_REMEDY                                                                         \
-    "enlarge the volume, or remove old messages with `nats stream purge STREAM --keep N`. Purge "  \
-    "a bucket as its stream KV_<name>, since deleting small keys frees nothing"
+/* What frees space. The marker of a deleted key can be as large as the value was. */
+#define STORE_DELETE_REMEDY                                                                        \
+    "delete data. `nats stream report` shows the largest streams, and `nats stream purge STREAM "  \
+    "--keep N` removes old messages. Purge a key-value bucket as its stream KV_<name>, since "     \
+    "deleting small keys frees nothing. In an object bucket, delete objects instead"
+#define STORE_SPACE_REMEDY "enlarge the volume, or " STORE_DELETE_REMEDY
 
 /* --- for journal/ --- */
 

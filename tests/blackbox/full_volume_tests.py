@@ -103,6 +103,7 @@ def a_volume_that_tiny_messages_have_filled_is_freed_by_deletes(context):
             count += 2000
         assert error["err_code"] == OUT_OF_SPACE
         assert "`nats stream purge STREAM --keep N`" in server.log_text()
+        assert "In an object bucket, delete objects instead" in server.log_text()
         assert not put_tiny(wire, range(100), {"KV-Operation": "PURGE", "Nats-Rollup": "sub"})
         assert wire.api("STREAM.PURGE.KV_b", {"keep": count // 2})["success"]
         for at in range(0, count // 4, 2000):

@@ -13,9 +13,6 @@
 #define AMPLE_ROOM_BYTES ((uint64_t)10 << 30)
 
 #define BYTES(check, count) findings_format_bytes(&(check)->findings, count)
-#define PURGE_REMEDY                                                                               \
-    "delete data. `nats stream report` shows the largest streams, and `nats stream purge STREAM "  \
-    "--keep N` removes old messages. In an object bucket, delete objects instead"
 
 static bool is_near(uint64_t used, uint64_t limit) {
     return used > 0 && used >= limit - limit / 10;
@@ -61,10 +58,11 @@ static void check_disk(OwnCheck *check, const JetStream *js) {
                       LIT("Repair or replace the disk. The server goes on when it works again."));
     else if (is_near(use->disk_used, use->disk_size) &&
              (room < AMPLE_ROOM_BYTES || room < volume.used))
-        own_check_add(check, FINDING_DISK_FILLING,
-                      OWN_TEXT(check, "the store's volume is %u%% full, and has room for %s more",
-                               percent(use->disk_used, use->disk_size), BYTES(check, room)),
-                      LIT("Enlarge the volume, remove other files from it, or " PURGE_REMEDY "."));
+        own_check_add(
+            check, FINDING_DISK_FILLING,
+            OWN_TEXT(check, "the store's volume is %u%% full, and has room for %s more",
+                     percent(use->disk_used, use->disk_size), BYTES(check, room)),
+            LIT("Enlarge the volume, remove other files from it, or " STORE_DELETE_REMEDY "."));
 }
 
 /* ---- the process ---- */
@@ -116,7 +114,7 @@ static void check_storage(OwnCheck *check, const JetStream *js, Storage storage)
     if (limit < 0 || (!is_full && !is_near(stored, (uint64_t)limit)))
         return;
     const Slice next =
-        OWN_TEXT(check, "Raise %s and reload, %sor " PURGE_REMEDY ".", option,
+        OWN_TEXT(check, "Raise %s and reload, %sor " STORE_DELETE_REMEDY ".", option,
                  is_full && stored < (uint64_t)limit ? "lower a stream's max_bytes, " : "");
     if (is_full)
         own_check_add(check, FINDING_STORAGE_FULL,
@@ -154,7 +152,7 @@ static void check_account(OwnCheck *check, const JetStream *js, size_t account, 
                  is_full ? "up" : "over 90% of", BYTES(check, (uint64_t)limit),
                  storage == STORAGE_FILE ? "file" : "memory",
                  tier ? OWN_TEXT(check, " in the tier R%u", tier).ptr : ""),
-        OWN_TEXT(check, "Raise the account's %s, or " PURGE_REMEDY ".",
+        OWN_TEXT(check, "Raise the account's %s, or " STORE_DELETE_REMEDY ".",
                  storage == STORAGE_FILE ? "max_file" : "max_mem"));
 }
 
