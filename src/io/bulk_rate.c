@@ -12,10 +12,15 @@ enum {
     WAIT_NS_MAX = NS_PER_S,
     /* Less than this is too little to delay anybody, in a request or in a period. */
     LITTLE_BYTES = 64 * 1024,
-    /* The nth rise in a row adds n parts: slow near a known limit, and fast beyond it. */
-    RISE_PARTS = 512,
-    RISES_MAX = 64,
-    FIRST_RISES = 24,
+    /* A longer period was mostly a pause of the work, and says nothing of the disk. */
+    PERIOD_NS_MAX = 3 * BULK_PERIOD_NS,
+    /* The nth rise in a row adds n * n parts: slow near a known limit, and fast beyond it. */
+    RISE_PARTS = 65536,
+    RISES_MAX = 90,
+    /* A disk at its limit is late again within so many periods. */
+    WATCHED_PERIODS = 2,
+    /* The queue lasts for four commits, and for this time in which workers refill it. */
+    REFILL_NS = 3 * NS_PER_MS,
     /* A disk that stalls for so long in most periods, and misses the rate, has become slower. */
     STALL_NS = 50 * NS_PER_MS,
     SATURATED_PERIODS = 6,
@@ -33,7 +38,7 @@ BulkRate bulk_rate_initial(void) {
     return (BulkRate){.bytes_per_s = FIRST_BYTES_PER_S,
                       .good_bytes_per_s = FIRST_BYTES_PER_S,
                       .tolerance_ns = TOLERANCE_NS_MIN,
-                      .rises = FIRST_RISES};
+                      .rises = RISES_MAX};
 }
 
 /* What a request may take without any bulk work. */
@@ -41,27 +46,41 @@ static uint64_t usual_ns(const BulkRate *rate) {
     return 2 * rate->base_ns + rate->cpu_wait_ns;
 }
 
-static void on_late(BulkRate *rate) {
-    const uint64_t good = rate->good_bytes_per_s, floor = larger(good / 2, BYTES_PER_S_MIN);
+static bool is_late(const BulkRate *rate) {
+    return rate->period.is_shared && rate->period.slowest_ns > usual_ns(rate) + rate->tolerance_ns;
+}
 
-    if (rate->bytes_per_s > floor) {
-        rate->bytes_per_s = larger(rate->bytes_per_s - rate->bytes_per_s / 8, floor);
-        rate->rises = 0;
-    } else {
+/* Any disk is late now and then, so only the second time ends the rise. A throttle lets the rate
+ * exceed its limit for a while, and what the disk has reached is nearer to that limit. */
+static void on_late(BulkRate *rate, uint64_t reached) {
+    const uint64_t floor = larger(rate->good_bytes_per_s / 2, BYTES_PER_S_MIN);
+
+    if (rate->bytes_per_s <= floor) {
         rate->tolerance_ns = smaller(rate->period.slowest_ns, 4 * rate->tolerance_ns);
         rate->tolerance_ns = smaller(rate->tolerance_ns + rate->tolerance_ns / 2, TOLERANCE_NS_MAX);
         rate->rises = RISES_MAX;
+        return;
     }
+    if (rate->watched > 0) {
+        rate->bytes_per_s = smaller(rate->bytes_per_s, reached);
+        rate->rises = 0;
+    }
+    rate->bytes_per_s = larger(rate->bytes_per_s - rate->bytes_per_s / 8, floor);
+    rate->watched = WATCHED_PERIODS;
 }
 
 static void on_prompt(BulkRate *rate, uint64_t reached) {
     const uint64_t good = rate->good_bytes_per_s;
 
-    if (!rate->period.has_waited || reached < rate->bytes_per_s / 4)
+    if (rate->watched > 0) {
+        rate->watched--;
+        return;
+    }
+    if (!rate->period.has_waited || reached < rate->bytes_per_s / 2)
         return; /* the rate has not been tried */
-    rate->good_bytes_per_s = larger(good - good / 1024, rate->bytes_per_s);
+    rate->good_bytes_per_s = larger(good - good / 1024, reached);
     rate->rises += rate->rises < RISES_MAX;
-    rate->bytes_per_s += rate->bytes_per_s / RISE_PARTS * rate->rises;
+    rate->bytes_per_s += rate->bytes_per_s / RISE_PARTS * rate->rises * rate->rises;
 }
 
 static void on_slower_disk(BulkRate *rate) {
@@ -70,9 +89,16 @@ static void on_slower_disk(BulkRate *rate) {
     rate->tolerance_ns = larger(rate->tolerance_ns / 2, TOLERANCE_NS_MIN);
 }
 
+/* Each period weighs half as much as the next one. */
+static uint64_t note_reached(BulkRate *rate, uint64_t passed_ns) {
+    rate->recent_bytes = rate->recent_bytes / 2 + rate->period.bytes;
+    rate->recent_ns = rate->recent_ns / 2 + smaller(passed_ns, PERIOD_NS_MAX);
+    return rate->recent_bytes * 1000 / larger(rate->recent_ns / NS_PER_MS, 1);
+}
+
 static void decide(BulkRate *rate, uint64_t passed_ns) {
     const BulkPeriod *period = &rate->period;
-    const uint64_t reached = period->bytes * 1000 / (passed_ns / NS_PER_MS);
+    const uint64_t reached = note_reached(rate, passed_ns);
 
     if (period->is_shared && period->slowest_ns > usual_ns(rate) + STALL_NS)
         rate->saturated += rate->saturated < SATURATED_PERIODS;
@@ -82,8 +108,8 @@ static void decide(BulkRate *rate, uint64_t passed_ns) {
         rate->bytes_per_s = larger(rate->bytes_per_s, reached / 3);
     else if (rate->saturated == SATURATED_PERIODS && reached < rate->bytes_per_s)
         on_slower_disk(rate);
-    else if (period->slowest_ns > usual_ns(rate) + rate->tolerance_ns)
-        on_late(rate);
+    else if (is_late(rate))
+        on_late(rate, reached);
     else
         on_prompt(rate, reached);
 }
@@ -92,7 +118,7 @@ static void end_period_if_due(BulkRate *rate, uint64_t now_ns) {
     const BulkPeriod *period = &rate->period;
     const uint64_t passed_ns = minus_or_zero(now_ns, period->began_ns);
 
-    if (passed_ns < BULK_PERIOD_NS)
+    if (passed_ns < BULK_PERIOD_NS && !(is_late(rate) && period->bytes >= LITTLE_BYTES))
         return;
     if (period->fastest_ns)
         rate->base_ns = least_nonzero(period->fastest_ns, rate->base_ns + rate->base_ns / 8);
@@ -123,7 +149,7 @@ uint64_t bulk_rate_charge(BulkRate *rate, uint64_t now_ns, uint64_t bytes, bool 
         return 0;
     /* A job that wakes late may make up for it, as far as that delays nobody too much. */
     const uint64_t from_ns =
-        larger(rate->paid_ns, minus_or_zero(now_ns, usual_ns(rate) + rate->tolerance_ns));
+        larger(rate->paid_ns, minus_or_zero(now_ns, usual_ns(rate) + rate->tolerance_ns / 2));
     rate->paid_ns = smaller(from_ns + bytes * NS_PER_S / rate->bytes_per_s, now_ns + WAIT_NS_MAX);
     rate->period.is_shared = true;
     if (rate->paid_ns <= now_ns)
@@ -133,5 +159,7 @@ uint64_t bulk_rate_charge(BulkRate *rate, uint64_t now_ns, uint64_t bytes, bool 
 }
 
 uint64_t bulk_rate_queue_bytes(const BulkRate *rate) {
-    return rate->bytes_per_s / 1000 * (2 * usual_ns(rate) / NS_PER_US) / 1000;
+    const uint64_t lasts_us = (2 * usual_ns(rate) + REFILL_NS) / NS_PER_US;
+    const uint64_t bytes = rate->bytes_per_s / 1000 * lasts_us / 1000;
+    return larger(DISK_QUEUE_BYTES_MIN, smaller(bytes, DISK_QUEUE_BYTES_MAX));
 }

@@ -15,27 +15,37 @@ enum {
     MS = 1000,
     SECOND = 1000 * MS,
     STEP = 50,
-    SLICE = 100 * MS,
-    POLL = 5 * MS,
     PUT_EVERY = 8350,
     PUTS_MAX = 8192,
     CHUNK_BYTES = 128 * 1024,
-    QUEUE_BYTES = 2 * 1024 * 1024,
     JOBS = 2,
 };
 
+/* A token bucket: it gets its tokens once in each slice, and saves those of the time `burst`. */
+typedef struct Throttle {
+    uint64_t slice, burst;
+} Throttle;
+
+static const Throttle STRICT = {100 * MS, 100 * MS}, CGROUP = {100 * MS, 200 * MS},
+                      CLOUD = {MS, SECOND};
+
 typedef struct Disk {
     uint64_t latency, mb_per_s;
-    uint64_t throttle_mb_per_s;   /* 0: none. A request over the limit waits for the next slice */
+    uint64_t throttle_mb_per_s;   /* 0: none */
     uint64_t pause, pauses_per_s; /* the whole process stands still for up to so long */
+    const Throttle *throttle;
+    uint64_t stall, stalls_per_minute; /* a request takes up to so much longer, for no reason */
 } Disk;
+
+/* Only a leader limits the queue while the disk is shared. A follower takes what it is sent. */
+typedef enum Role { ALONE, LEADER, FOLLOWER } Role;
 
 typedef struct Model {
     Disk disk;
     BulkRate rate;
-    bool is_shared;
-    uint64_t now, random, slice, slice_bytes, cpu_seen, cpu_wait;
-    uint64_t queued, writing, began, ends;
+    Role role;
+    uint64_t now, random, slice, tokens, cpu_seen, cpu_wait;
+    uint64_t queued, writing, began, ends, stall_due;
     uint64_t due[JOBS], bytes[JOBS];
     uint64_t puts[PUTS_MAX]; /* when each was made; once it is done, how long it took */
     size_t made, taken, done;
@@ -45,11 +55,11 @@ typedef struct Outcome {
     uint64_t mb_per_s, p99_ms;
 } Outcome;
 
-static const Disk THROTTLED = {300, 800, 60};
+static const Disk THROTTLED = {300, 800, 60, .throttle = &CGROUP};
 static Model model;
 
-static void begin(Disk disk, bool is_shared) {
-    model = (Model){.disk = disk, .rate = bulk_rate_initial(), .is_shared = is_shared};
+static void begin(Disk disk, Role role) {
+    model = (Model){.disk = disk, .rate = bulk_rate_initial(), .role = role};
 }
 
 static uint64_t pick(uint64_t below) {
@@ -58,14 +68,18 @@ static uint64_t pick(uint64_t below) {
 }
 
 static uint64_t passes_throttle_at(uint64_t bytes) {
-    const uint64_t allowed = model.disk.throttle_mb_per_s * SLICE;
+    const uint64_t rate = model.disk.throttle_mb_per_s;
     uint64_t at = model.now;
-    if (model.slice != at / SLICE)
-        model.slice_bytes = 0;
-    for (model.slice_bytes += bytes; allowed && model.slice_bytes > allowed;
-         model.slice_bytes -= allowed)
-        at = (at / SLICE + 1) * SLICE;
-    model.slice = at / SLICE;
+    if (rate == 0)
+        return at;
+    const Throttle throttle = *model.disk.throttle;
+    model.tokens += (at / throttle.slice - model.slice) * throttle.slice * rate;
+    if (model.tokens > throttle.burst * rate)
+        model.tokens = throttle.burst * rate;
+    for (; model.tokens < bytes; model.tokens += throttle.slice * rate)
+        at = (at / throttle.slice + 1) * throttle.slice;
+    model.tokens -= bytes;
+    model.slice = at / throttle.slice;
     return at;
 }
 
@@ -99,17 +113,24 @@ static void step_log(void) {
     model.began = model.now;
     model.ends = passes_throttle_at(model.writing) + model.disk.latency +
                  model.writing / model.disk.mb_per_s;
+    if (model.now >= model.stall_due && model.disk.stall) {
+        model.ends += pick(model.disk.stall);
+        model.stall_due = model.now + pick(UINT64_C(120) * SECOND / model.disk.stalls_per_minute);
+    }
+}
+
+static uint64_t queue_bytes(void) {
+    return model.role == LEADER ? bulk_rate_queue_bytes(&model.rate) : DISK_QUEUE_BYTES_MAX;
 }
 
 static void step_job(size_t job) {
-    if (model.now < model.due[job] || model.queued + model.writing >= QUEUE_BYTES)
+    if (model.now < model.due[job] || model.queued + model.writing >= queue_bytes())
         return;
     const uint64_t due_ns =
-        bulk_rate_charge(&model.rate, model.now * NS_PER_US, CHUNK_BYTES, model.is_shared);
+        bulk_rate_charge(&model.rate, model.now * NS_PER_US, CHUNK_BYTES, model.role != ALONE);
     model.queued += CHUNK_BYTES;
     model.bytes[job] += CHUNK_BYTES;
-    for (model.due[job] = model.now; model.due[job] * NS_PER_US < due_ns;)
-        model.due[job] += POLL;
+    model.due[job] = due_ns / NS_PER_US;
 }
 
 static int ascending(const void *a, const void *b) {
@@ -132,52 +153,64 @@ static Outcome run(uint64_t seconds) {
                      model.puts[model.done * 99 / 100] / MS};
 }
 
+typedef struct Case {
+    const char *name;
+    Disk disk;
+    uint64_t percent_min, leader_ms_max, follower_ms_max;
+} Case;
+
+static void check_case(const Case *one, Role role, uint64_t p99_ms_max) {
+    begin(one->disk, ALONE);
+    (void)run(2); /* uses up the burst */
+    const Outcome alone = run(10);
+    begin(one->disk, role);
+    (void)run(10);
+    const Outcome shared = run(60);
+    print_message("%s: %d MB/s and %d ms; without a limit %d and %d\n", one->name,
+                  (int)shared.mb_per_s, (int)shared.p99_ms, (int)alone.mb_per_s, (int)alone.p99_ms);
+    assert_in_range(100 * shared.mb_per_s / alone.mb_per_s, one->percent_min, 110);
+    assert_in_range(shared.p99_ms, 0, p99_ms_max);
+    assert_in_range(100 * model.bytes[0] / model.bytes[1], 80, 125);
+}
+
 static void puts_are_prompt_and_bulk_work_keeps_most_of_any_disk(void **state) {
-    const struct {
-        const char *name;
-        Disk disk;
-        uint64_t percent_min, p99_ms_max;
-    } cases[] = {
-        {"throttled", THROTTLED, 80, 25},
-        {"throttled to 250 MB/s", {300, 800, 250}, 75, 25},
-        {"throttled, 1 ms a request", {MS, 800, 60}, 80, 25},
-        {"throttled, rare pauses", {300, 800, 60, 30 * MS, 1}, 66, 30},
-        {"60 MB/s, 1 ms a request", {MS, 60}, 70, 25},
-        {"fast", {50, 2000}, 80, 3},
-        {"slow by itself", {30 * MS, 100}, 80, 100},
-        {"lacks CPU", {300, 500, 0, 60 * MS, 30}, 50, 200},
-        {"has a tenth of a CPU", {300, 500, 0, 150 * MS, 120}, 40, 400},
-        {"often lacks CPU", {300, 500, 0, 40 * MS, 4}, 50, 60},
+    const Case cases[] = {
+        {"throttled", THROTTLED, 80, 10, 25},
+        {"throttled without a burst", {300, 800, 60, .throttle = &STRICT}, 80, 10, 15},
+        {"throttled to 250 MB/s", {300, 800, 250, .throttle = &CGROUP}, 90, 10, 15},
+        {"throttled, 1 ms a request", {MS, 800, 60, .throttle = &CGROUP}, 80, 15, 25},
+        {"throttled, rare pauses", {300, 800, 60, 30 * MS, 1, &CGROUP}, 75, 15, 30},
+        {"throttled smoothly", {MS, 800, 125, .throttle = &CLOUD}, 90, 20, 20},
+        {"60 MB/s, 1 ms a request", {MS, 60}, 70, 15, 25},
+        {"fast", {50, 2000}, 90, 3, 3},
+        {"fast, stalls each second", {100, 400, .stall = 40 * MS, 60}, 80, 30, 30},
+        {"slow by itself", {30 * MS, 100}, 80, 100, 100},
+        {"lacks CPU", {300, 500, 0, 60 * MS, 30}, 80, 200, 200},
+        {"has a tenth of a CPU", {300, 500, 0, 150 * MS, 120}, 80, 400, 400},
+        {"often lacks CPU", {300, 500, 0, 40 * MS, 4}, 66, 60, 60},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        begin(cases[i].disk, false);
-        const Outcome alone = run(10);
-        begin(cases[i].disk, true);
-        const Outcome shared = run(60);
-        print_message("%s: %d MB/s and %d ms; without a limit %d and %d\n", cases[i].name,
-                      (int)shared.mb_per_s, (int)shared.p99_ms, (int)alone.mb_per_s,
-                      (int)alone.p99_ms);
-        assert_in_range(100 * shared.mb_per_s / alone.mb_per_s, cases[i].percent_min, 110);
-        assert_in_range(shared.p99_ms, 0, cases[i].p99_ms_max);
-        assert_in_range(100 * model.bytes[0] / model.bytes[1], 80, 125);
+        check_case(&cases[i], LEADER, cases[i].leader_ms_max);
+        check_case(&cases[i], FOLLOWER, cases[i].follower_ms_max);
     }
 }
 
 static void bulk_work_alone_has_the_whole_disk(void **state) {
-    begin(THROTTLED, true);
+    begin(THROTTLED, LEADER);
+    (void)run(5);
     assert_in_range(run(5).p99_ms, 0, 25);
-    model.is_shared = false;
+    model.role = ALONE;
     const Outcome alone = run(5);
     assert_in_range(alone.mb_per_s, 59, 61);
     assert_in_range(alone.p99_ms, 80, 200);
-    model.is_shared = true;
+    model.role = LEADER;
     (void)run(1);
     assert_in_range(run(5).p99_ms, 0, 25);
 }
 
 static void the_rate_follows_a_disk_that_changes(void **state) {
     static const uint64_t throttles[] = {250, 60, 12, 250, 125, 40, 400, 20, 100, 30};
-    begin(THROTTLED, true);
+    begin((Disk){300, 800, 60, .throttle = &STRICT}, LEADER);
     for (size_t i = 0; i < sizeof throttles / sizeof *throttles; i++) {
         model.disk.throttle_mb_per_s = throttles[i];
         (void)run(30);

@@ -2,7 +2,6 @@
 
 #include "base/arith.h"
 #include "base/limits.h"
-#include "io/bulk_rate.h"
 #include "io/clock.h"
 #include "io/lock.h"
 #include "io/thread.h"
@@ -29,6 +28,7 @@ DiskShare *disk_share_new(void) {
     DiskShare *share = mem_zalloc(sizeof *share);
     share->scale = 1;
     share->rate = bulk_rate_initial();
+    atomic_count_set(&share->queue_bytes, bulk_rate_queue_bytes(&share->rate));
     lock_init(&share->lock);
     return disk_share_ref(share);
 }
@@ -100,11 +100,8 @@ void disk_share_watch_cpu(DiskShare *share, uint64_t now_ns) {
 }
 
 uint64_t disk_share_queue_bytes(const DiskShare *share, uint64_t now_ns) {
-    const uint64_t bytes = atomic_count_get(&share->queue_bytes);
-
-    if (!disk_share_is_shared(share, now_ns) || bytes > DISK_QUEUE_BYTES_MAX)
-        return DISK_QUEUE_BYTES_MAX;
-    return bytes > DISK_QUEUE_BYTES_MIN ? bytes : DISK_QUEUE_BYTES_MIN;
+    return disk_share_is_shared(share, now_ns) ? atomic_count_get(&share->queue_bytes)
+                                               : DISK_QUEUE_BYTES_MAX;
 }
 
 DiskShareStats disk_share_stats(DiskShare *share) {

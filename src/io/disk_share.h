@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #include "io/atomic_count.h"
+#include "io/bulk_rate.h"
 
 typedef struct DiskShare DiskShare;
 
@@ -33,7 +34,6 @@ uint64_t disk_share_charge(DiskShare *share, uint64_t now_ns, uint64_t bytes);
 void disk_share_watch_cpu(DiskShare *share, uint64_t now_ns);
 /* How much bulk work may be in the log's queue, ahead of the next small write. */
 uint64_t disk_share_queue_bytes(const DiskShare *share, uint64_t now_ns);
-enum { DISK_QUEUE_BYTES_MIN = 128 * 1024, DISK_QUEUE_BYTES_MAX = 2 * 1024 * 1024 };
 
 typedef struct DiskShareStats {
     uint64_t bytes_per_s; /* 0: the disk is not shared now */

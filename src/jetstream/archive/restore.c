@@ -10,7 +10,6 @@
 #include "jetstream/call/advisory.h"
 #include "jetstream/consumer/consumer_restored.h"
 #include "jetstream/stream/stream_write.h"
-#include "journal/store_space.h"
 #include "proto/timefmt.h"
 
 static const uint64_t IDLE_NS = 5ull * 1000000000;
@@ -118,7 +117,7 @@ static bool waits_for_room(Restore *restore) {
 
     if ((!restore->replies.len && !restore->end_call) || !stream_waits_for_room(restore->stream))
         return false;
-    timer_set(home, &restore->idle, home->now_ns + (uint64_t)SPACE_POLL_MS * NS_PER_MS);
+    timer_set(home, &restore->idle, stream_room_due_ns(restore->stream));
     return true;
 }
 

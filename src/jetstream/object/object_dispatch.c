@@ -8,7 +8,6 @@
 #include "jetstream/object/object_service.h"
 #include "jetstream/stream/object/object_state.h"
 #include "jetstream/stream/stream_write.h"
-#include "journal/store_space.h"
 
 /* A stream without subscriptions does not tell when its congestion ends. */
 #define QUEUE_LOOK_NS ((uint64_t)100 * NS_PER_MS)
@@ -140,13 +139,13 @@ typedef struct WriteQueue {
 } WriteQueue;
 
 static void queue_wait(WriteQueue *queue) {
-    Worker *home = queue->state.stream->group.home;
-    const uint64_t wait_ns = stream_waits_for_room(queue->state.stream)
-                                 ? (uint64_t)SPACE_POLL_MS * NS_PER_MS
-                                 : QUEUE_LOOK_NS;
+    const Stream *stream = queue->state.stream;
+    Worker *home = stream->group.home;
 
     bus_wait_for_drain(home->bus, &queue->drain);
-    timer_set(home, &queue->timer, home->now_ns + wait_ns);
+    timer_set(home, &queue->timer,
+              stream_waits_for_room(stream) ? stream_room_due_ns(stream)
+                                            : home->now_ns + QUEUE_LOOK_NS);
 }
 
 static void queue_pump(WriteQueue *queue) {

@@ -1,12 +1,10 @@
 #include "jetstream/stream/publish_queue.h"
 
 #include "base/mem.h"
-#include "io/clock.h"
 #include "jetstream/call/call.h"
 #include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/held_message.h"
 #include "jetstream/stream/stream_parts.h"
-#include "journal/store_space.h"
 
 /* What each publish that has waited spends of the budget, however little it makes. */
 enum { PUBLISH_UNITS = WORKER_BUDGET / 2048 };
@@ -33,8 +31,7 @@ static bool may_take(const Stream *stream) {
 }
 
 static void poll_later(PublishQueue *queue) {
-    Worker *home = queue->stream->group.home;
-    timer_set(home, &queue->timer, home->now_ns + (uint64_t)SPACE_POLL_MS * NS_PER_MS);
+    timer_set(queue->stream->group.home, &queue->timer, stream_room_due_ns(queue->stream));
 }
 
 static ApiCall *pop_call(PublishQueue *queue) {

@@ -122,6 +122,12 @@ bool stream_waits_for_room(const Stream *stream) {
                                    stream->parts->intake.bytes);
 }
 
+uint64_t stream_room_due_ns(const Stream *stream) {
+    const JournalGroup *group = &stream->group;
+    return group_share_waits(group) ? group->turn_ns
+                                    : group->home->now_ns + (uint64_t)SPACE_POLL_MS * NS_PER_MS;
+}
+
 bool stream_is_congested(Stream *stream) {
     Intake *intake = &stream->parts->intake;
     const bool is_behind = pauses_publishers(stream) &&

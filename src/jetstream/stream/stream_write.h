@@ -43,6 +43,8 @@ bool stream_is_congested(Stream *stream);
 /* On the volume or in memory (journal_delays_messages), or in the disk's queue (group_share_waits).
  */
 bool stream_waits_for_room(const Stream *stream);
+/* When to ask that again. */
+uint64_t stream_room_due_ns(const Stream *stream);
 /* The entry as it would be stored; its bytes may lie in the turn's arena. */
 Record stream_draft(Stream *stream, const Message *message, const PubHeaders *ask);
 /* The subject as the stream's transform makes it; may lie in the turn's arena. */
