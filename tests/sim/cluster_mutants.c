@@ -127,6 +127,10 @@ void mutant_replica_receive(Journal *journal, uint32_t group, const ConsensusMes
                             Slice records) {
     if (group && world.drops_stream_appends && message->type == CONSENSUS_APPEND)
         return;
+    const Replica *receiver = map64_get(&journal->replicas_by_group, group);
+    if (group && group == world.unfilled_group && receiver && receiver->group->index_applied == 0 &&
+        message->type != CONSENSUS_HEARTBEAT)
+        return;
     if (group && message->to == world.garbled_replica && message->count)
         records = garble(journal, records);
     real_replica_receive(journal, group, message, records);

@@ -264,10 +264,10 @@ static void append_report(Buf *body, const Catalog *catalog, const Sweep *sweep)
     OwnReport *report = catalog->cluster->own_report;
     Buf lags = {0};
 
-    if (jetstream_has_level(catalog->js, RECOVERY_LEVEL))
+    if (report && jetstream_has_level(catalog->js, RECOVERY_LEVEL))
         own_report_write_lags(report, sweep->lags.at, sweep->lags.len, &lags);
     append_appendix(body, buf_slice(&lags));
-    append_appendix(body, own_report_bytes(report));
+    append_appendix(body, report ? own_report_bytes(report) : (Slice){0});
     append_appendix(body, slice_from(sweep->partial.at, sweep->partial.len * sizeof(uint32_t)));
     buf_done(&lags);
 }
@@ -290,10 +290,9 @@ static void send_summary(Catalog *catalog, const Sweep *sweep) {
     append_appendix(&body, slice_from(own_backup, own_backup_len));
     if (catalog->members && members_committed_level(catalog->members) >= INTEGRITY_LEVEL)
         append_heard(&body, catalog);
-    else if (catalog->cluster->own_report)
+    else
         append_appendix(&body, (Slice){0});
-    if (catalog->cluster->own_report)
-        append_report(&body, catalog, sweep);
+    append_report(&body, catalog, sweep);
     js->remote_ops->tell(js->remote_ops->cookie, (Slice){0}, CATALOG_SUMMARY, buf_slice(&body));
     server_summary_on_message(catalog, js->options->server_name, buf_slice(&body));
     buf_done(&body);

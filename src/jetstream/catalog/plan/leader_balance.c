@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "jetstream/call/group_view.h"
+#include "jetstream/catalog/health/server_summary.h"
 #include "jetstream/catalog/meta/step_down.h"
 #include "jetstream/catalog/plan/catalog_assign.h"
 #include "journal/raft/replica.h"
@@ -124,6 +125,20 @@ static void mark_far_servers(const Catalog *catalog, Planner *planner) {
             wire->rtt_ns(wire->cookie, planner->servers[i].number) >= FAR_NS;
 }
 
+/* Its disk is busy with the copies, and writes to a stream that it led would wait for them. */
+static bool is_being_filled(const Catalog *catalog, Slice server) {
+    return server_summary_of(catalog, server).partial.len > 0;
+}
+
+static bool is_any_being_filled(const Catalog *catalog) {
+    const Member *member;
+
+    for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
+        if (is_being_filled(catalog, member_name(member)))
+            return true;
+    return false;
+}
+
 /* True: it has reached the last stream. */
 static bool walk(LeaderBalance *balance, const Catalog *catalog) {
     Planner planner = catalog_planner(catalog);
@@ -132,6 +147,8 @@ static bool walk(LeaderBalance *balance, const Catalog *catalog) {
     void *asset;
 
     mark_far_servers(catalog, &planner);
+    for (size_t i = 0; i < planner.count; i++)
+        planner.servers[i].is_unfit |= is_being_filled(catalog, planner.servers[i].name);
     for (size_t i = 0; i < planner.count && i < balance->leads.len; i++)
         planner.servers[i].leads = balance->leads.at[i];
     for (int seen = 0, given = 0; seen < STREAMS_PER_TICK && given < STEP_DOWNS_PER_TICK; seen++) {
@@ -195,12 +212,13 @@ bool leader_balance_tick(LeaderBalance *balance, Catalog *catalog) {
     if (!wait_ns || members_committed_level(catalog->members) < INTEGRITY_LEVEL)
         return false;
     const uint64_t digest = digest_servers(catalog);
+    const bool are_replicas_changing = catalog->changing.len || is_any_being_filled(catalog);
     if (catalog->by_group.len == 0) /* new streams take turns anyway */
         enter(balance, LEADERS_AT_REST);
     else if (digest != balance->servers_digest ||
-             (balance->phase == LEADERS_AT_REST && catalog->changing.len))
+             (balance->phase == LEADERS_AT_REST && are_replicas_changing))
         wait_until(balance, now_ns + wait_ns);
-    if (digest != balance->servers_digest || catalog->changing.len)
+    if (digest != balance->servers_digest || are_replicas_changing)
         balance->rounds = 0;
     balance->servers_digest = digest;
     if (balance->phase == LEADERS_WAITING && now_ns >= balance->due_ns)
@@ -208,7 +226,7 @@ bool leader_balance_tick(LeaderBalance *balance, Catalog *catalog) {
     if (balance->phase == LEADERS_COUNTING && walk(balance, catalog))
         end_counting(balance);
     if (balance->phase == LEADERS_GIVING && walk(balance, catalog))
-        wait_until(balance, now_ns + (catalog->changing.len ? wait_ns : ROUND_PAUSE_NS));
+        wait_until(balance, now_ns + (are_replicas_changing ? wait_ns : ROUND_PAUSE_NS));
     return balance->phase == LEADERS_COUNTING || balance->phase == LEADERS_GIVING;
 }
 
