@@ -13,11 +13,14 @@
         size_t len, cap;                                                                           \
     }
 
-#define vec_reserve(vec, n)                                                                        \
+#define vec_reserve(vec, n) vec_reserve_from(vec, n, 8)
+
+/* first: the room of an empty one. */
+#define vec_reserve_from(vec, n, first)                                                            \
     do {                                                                                           \
         size_t vec_need_ = (vec)->len + (n);                                                       \
         if (vec_need_ > (vec)->cap) {                                                              \
-            size_t vec_cap_ = (vec)->cap ? (vec)->cap : 8;                                         \
+            size_t vec_cap_ = (vec)->cap ? (vec)->cap : (first);                                   \
             while (vec_cap_ < vec_need_)                                                           \
                 vec_cap_ += vec_cap_;                                                              \
             (vec)->at = mem_realloc((vec)->at, vec_cap_ * sizeof *(vec)->at);                      \

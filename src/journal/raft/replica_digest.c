@@ -165,10 +165,12 @@ void replica_on_digest(Replica *replica, const ConsensusMessage *message) {
         return;
     if (!known && fills->digests.len == REPLICA_MEMBERS_MAX) /* most have left the group */
         vec_clear(&fills->digests);
-    if (known)
+    if (known) {
         *known = digest;
-    else
+    } else {
+        vec_reserve_from(&fills->digests, 1, REPLICA_PEERS_USUAL);
         vec_push(&fills->digests, digest);
+    }
     if (message->is_forced && fills->digest.index && is_comparable(replica))
         send(replica, message->from, false);
     compare(replica, &digest);

@@ -116,6 +116,9 @@ typedef struct LateNote {
     Proposal *proposal;
 } LateNote;
 
+/* Lists of peers begin with room for so many, as a server may have tens of thousands of them. */
+enum { REPLICA_PEERS_USUAL = 2 };
+
 typedef struct ReplicaHeard {
     uint64_t replica, at_ns;
     uint64_t window; /* replica_room.c */

@@ -41,6 +41,7 @@ static void note_heard(Replica *replica, const ConsensusMessage *message, uint64
     if (!heard) {
         if (contact->heard.len == REPLICA_PEERS_MAX) /* members have come and gone */
             vec_remove_ordered(&contact->heard, 0);
+        vec_reserve_from(&contact->heard, 1, REPLICA_PEERS_USUAL);
         vec_push(&contact->heard, ((ReplicaHeard){.replica = message->from}));
         heard = &contact->heard.at[contact->heard.len - 1];
     }
