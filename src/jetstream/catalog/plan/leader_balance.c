@@ -216,7 +216,7 @@ bool leader_balance_tick(LeaderBalance *balance, Catalog *catalog) {
     if (catalog->by_group.len == 0) /* new streams take turns anyway */
         enter(balance, LEADERS_AT_REST);
     else if (digest != balance->servers_digest ||
-             (balance->phase == LEADERS_AT_REST && are_replicas_changing))
+             (balance->phase == LEADERS_AT_REST && catalog->changing.len))
         wait_until(balance, now_ns + wait_ns);
     if (digest != balance->servers_digest || are_replicas_changing)
         balance->rounds = 0;
