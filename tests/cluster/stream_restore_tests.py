@@ -90,7 +90,11 @@ async def fill_buckets(member):
         keys = await js.create_key_value(bucket="k", history=5, replicas=3)
         await keys.put("a.b", b"first")
         await keys.put("a.b", b"second")
-        await (await js.create_object_store("o", replicas=3)).put("picture", PICTURE)
+        for bucket, names in ("o", ["picture", "gone"]), ("emptied", ["gone"]):
+            objects = await js.create_object_store(bucket, replicas=3)
+            for name in names:
+                await objects.put(name, PICTURE)
+            await objects.delete("gone")
 
 
 async def check_buckets(member):
@@ -130,7 +134,12 @@ def buckets_come_back_from_scheduled_backups_under_other_names(context):
         conf = ["-c", f"{n1.dir}/server.conf"]
         assert "key" in restore(context, n1, folder, "--stream", "KV_k", "--as", "x", code=2)
         restore(context, n1, *conf, "--stream", "KV_k", "--as", "longer", "--at", at)
-        restore(context, n1, *conf, "--stream", "OBJ_o", "--as", "OBJ_old")
+        said = restore(context, n1, *conf, "--stream", "OBJ_o", "--as", "OBJ_old")
+        assert "Objects in the bucket: 1\n" in said
+        emptied = [*conf, "--stream", "OBJ_emptied", "--as"]
+        assert "had no objects" in restore(context, n1, *emptied, "empty")
+        report = restore(context, n1, *emptied, "empty-too", "--json")
+        assert report["objects"] == 0 < report["messages"]
         asyncio.run(check_buckets(n1))
         assert ask(wire, "CONSUMER.INFO.KV_longer.c")["num_pending"] == 2
         assert ask(wire, "STREAM.INFO.KV_k")["state"]["messages"] == 0

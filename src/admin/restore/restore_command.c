@@ -7,6 +7,7 @@
 #include "admin/restore/key_restore.h"
 #include "admin/restore/stream_restore.h"
 #include "cli/printable.h"
+#include "proto/bucket.h"
 
 enum { CODE_NO_PEERS = 10005, CODE_NOT_CLUSTERED = 10074 };
 
@@ -180,6 +181,10 @@ static bool run(RestoreCommand *command) {
     return false;
 }
 
+static bool is_object_bucket(const RestoreCommand *command) {
+    return bucket_is_object_stream(slice_of_text(command->stream));
+}
+
 /* error: NULL after a success. */
 static void print_json(const RestoreCommand *command, const char *error) {
     const StreamRestore *restore = &command->restore;
@@ -190,6 +195,8 @@ static void print_json(const RestoreCommand *command, const char *error) {
                                                  "messages", restore->messages, "removed",
                                                  restore->removed, "consumers", restore->consumers,
                                                  "replicas", restore->replicas));
+    if (restore->exists && is_object_bucket(command))
+        json_object_set_new(report, "objects", json_integer(restore->objects));
     if (restore->next_seq)
         json_object_set_new(report, "next_seq", json_integer(restore->next_seq));
     if (restore->exists && restore->reuses_sequences)
@@ -214,6 +221,11 @@ static void print_text(const RestoreCommand *command, const char *error) {
                  "%lld replicas\n",
                  account, account[0] ? " > " : "", name, text_of(head, "time"),
                  text_of(head, "server"), restore->messages, restore->consumers, restore->replicas);
+    if (is_object_bucket(command) && restore->objects)
+        (void)printf("Objects in the bucket: %lld\n", restore->objects);
+    else if (is_object_bucket(command))
+        (void)puts("The bucket had no objects at that time. To get deleted ones back, restore it "
+                   "again with --as and an earlier --at");
     if (restore->removed)
         (void)printf("%lld of these messages have since expired or been consumed\n",
                      restore->removed);

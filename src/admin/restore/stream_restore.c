@@ -5,8 +5,10 @@
 
 #include "admin/move/move.h"
 #include "admin/restore_upload.h"
+#include "proto/bucket.h"
 #include "proto/headers.h"
 #include "proto/s2.h"
+#include "proto/subject.h"
 
 typedef struct Sending {
     StreamRestore *restore;
@@ -76,11 +78,22 @@ static bool write_consumer(Sending *sending, const BackupEntry *entry) {
     return true;
 }
 
+/* The metadata of a deleted object stays. A mirror has the subjects of its origin. */
+static bool describes_object(const BackupEntry *message) {
+    if (!slice_starts_with(message->name, LIT(OBJECT_SUBJECT_PREFIX)) ||
+        !object_subject_is(message->name, subject_token(message->name, 1), OBJECT_META))
+        return false;
+    json_auto_t *metadata =
+        json_loadb(message->payload.ptr, message->payload.len, JSON_ALLOW_NUL, NULL);
+    return metadata && !json_is_true(json_object_get(metadata, "deleted"));
+}
+
 static void write_message(Sending *sending, BackupEntry *message) {
     Slice ttl;
     if (sending->restore->messages++ == 0)
         sending->first_seq = (json_int_t)message->seq;
     sending->has_ttl |= message->headers.len && header_get(message->headers, LIT("Nats-TTL"), &ttl);
+    sending->restore->objects += describes_object(message);
     stream_rename_message(sending->restore->rename, message);
     write_entry(sending, message);
 }

@@ -12,6 +12,7 @@ typedef struct StreamRestore {
 
     /* Results */
     json_int_t messages, consumers; /* in the backup */
+    json_int_t objects;             /* that those messages describe, if it is an object bucket */
     json_int_t removed;             /* of those messages, by the stream's own rules */
     json_int_t next_seq;            /* that it jumps to; 0: it goes on from the backup's last */
     bool reuses_sequences;
