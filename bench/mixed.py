@@ -48,6 +48,8 @@ class Bench:
             Path(server.dir, "store").symlink_to(machine.volume)
         stack.enter_context(running(self.servers))
         create(self.servers.cluster, "KV_flags", subjects=["$KV.flags.>"], max_msgs_per_subject=1)
+        for server in self.servers[1], self.servers[0]:  # a chosen leader stays
+            lead(server, "KV_flags")
 
     def load(self, workload: str) -> float:
         return self.generator.run(list(self.servers), workload)["ops_s"]
@@ -116,8 +118,12 @@ class Bench:
         return "healthy"
 
     def purge(self) -> str:
+        body = {"seq": self.keys // 2}
         with self.servers.wire() as wire:
-            purged = wire.api("STREAM.PURGE.KV_large", {"seq": self.keys // 2})["purged"]
+            before = call(wire, "STREAM.INFO.KV_large")["state"]["messages"]
+            # A change of leader ends a purge with an error.
+            until(lambda: "error" not in wire.api("STREAM.PURGE.KV_large", body), "the purge")
+            purged = before - call(wire, "STREAM.INFO.KV_large")["state"]["messages"]
         self.rest()
         return f"{purged} keys"
 

@@ -15,7 +15,8 @@ from harness import Generator, add_generator_options, free_port, until
 
 HOSTS = ["127.0.0.2", "127.0.0.3", "127.0.0.4"]
 BACKUP = r"^backup \{\n(?:.*\n)*?\}"
-ONLY_OURS = r"^s3 \{\n(?:.*\n)*?\}|^ *(?:monitor_auth|console|min_replicas|keys_without_quorum)\b.*"
+OUR_KEYS = r"monitor_auth|console|min_replicas|keys_without_quorum|include(?=\?)"
+ONLY_OURS = rf"^s3 \{{\n(?:.*\n)*?\}}|^ *(?:{OUR_KEYS})\b.*"
 
 
 def start(stack: ExitStack, options: argparse.Namespace, binary: str) -> list[str]:
