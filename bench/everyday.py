@@ -52,13 +52,22 @@ class Bench:
             return self.call([leader], *COUNTING_WORDS)
 
     def compare(self, clients: int) -> None:
+        """The servers take turns, so that a busy moment of the machine does not decide."""
         words = ["-clients", str(clients), "-time", f"{self.options.time}s"]
-        theirs = self.run(self.options.other, 0, *words) if self.options.other else {}
-        for delay_us in self.options.delay_us:
+        peer = Bench(self.options, self.generator)  # its failures do not decide the exit code
+        their_runs: list[dict[str, Figures]] = []
+        our_runs: dict[int, list[dict[str, Figures]]] = {us: [] for us in self.options.delay_us}
+        for _ in range(self.options.rounds):
+            if self.options.other:
+                their_runs.append(peer.run(self.options.other, 0, *words))
+            for delay_us, runs in our_runs.items():
+                runs.append(self.run(self.options.binary, delay_us, *words))
+        theirs = medians(their_runs)
+        for delay_us, runs in our_runs.items():
             print(f"\nClients: {clients}. Added to each sync of Holdwater: {delay_us} µs.\n")
             print("| Call | Per second | p50 / p99, ms | nats-server | p50 / p99, ms | Ratio |")
             print("|---" + "|--:" * 5 + "|")
-            for name, ours in self.run(self.options.binary, delay_us, *words).items():
+            for name, ours in medians(runs).items():
                 beside = "| |"
                 if other := theirs.get(name):
                     beside = f"{cells(other)} | {ours['ops_s'] / other['ops_s']:.2f}"
@@ -82,6 +91,15 @@ def move_leader(wire: Wire, stream: str, server: str) -> bool:
     return False
 
 
+def medians(runs: list[dict[str, Figures]]) -> dict[str, Figures]:
+    """For each call, its run with the median rate, and the failures of all its runs."""
+    result = {}
+    for name in dict.fromkeys(name for run in runs for name in run):
+        found = sorted((run[name] for run in runs if name in run), key=lambda one: one["ops_s"])
+        result[name] = found[len(found) // 2] | {"failed": sum(one["failed"] for one in found)}
+    return result
+
+
 def cells(figures: Figures) -> str:
     failed = f" ({figures['failed']} failed)" if figures["failed"] else ""
     return f"{figures['ops_s']:.0f}{failed} | {figures['p50_ms']:.2f} / {figures['p99_ms']:.1f}"
@@ -96,7 +114,8 @@ def main() -> None:
         "--delay-us", type=int, nargs="+", default=[0, 1000], help="added to each of our syncs"
     )
     parser.add_argument("--slow-disk", type=Path, default=ROOT / "build/bench/libslow_disk.so")
-    parser.add_argument("--time", type=float, default=1.5, help="seconds for each call")
+    parser.add_argument("--time", type=float, default=1, help="seconds for each call")
+    parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--only", default="", help="a pattern for the names of calls")
     parser.add_argument("--count", action="store_true", help="count syncs and round trips instead")
     options = parser.parse_args()
