@@ -65,7 +65,10 @@ class Bench:
         theirs = medians(their_runs)
         for delay_us, runs in our_runs.items():
             print(f"\nClients: {clients}. Added to each sync of Holdwater: {delay_us} µs.\n")
-            print("| Call | Per second | p50 / p99, ms | nats-server | p50 / p99, ms | Ratio |")
+            print(
+                "| Call | Holdwater, per second | p50 / p99, ms "
+                "| nats-server, per second | p50 / p99, ms | Ratio of the rates |"
+            )
             print("|---" + "|--:" * 5 + "|")
             for name, ours in medians(runs).items():
                 beside = "| |"

@@ -203,10 +203,10 @@ def main() -> int:
         parser.error("mounts and cgroups need root")
     with ExitStack() as stack:
         bench = Bench(stack, options)
-        print("| Phase | s | Result | Put: p50 / p99 / max, ms | Get | Failed |")
+        print("| Phase | Seconds | Result | Put: p50 / p99 / max, ms | Get: the same | Failed |")
         print("|---" * 6 + "|")
         slow = [phase for phase in options.phases if not asyncio.run(measure(bench, phase))]
-    print("\nFlags suffer in:", ", ".join(slow) or "no phase")
+    print(f"\nFailures, or a p99 over {options.bound_ms:g} ms, in:", ", ".join(slow) or "no phase")
     return 1 if slow else 0
 
 
