@@ -318,6 +318,7 @@ static void begin(Checkpointer *checkpointer) {
     checkpointer->is_due = checkpointer->requested > 0;
     atomic_count_publish(&store->filled_begun, atomic_count_get(&store->filled));
     store_memory_begin_checkpoint(store->memory);
+    store_space_begin_checkpoint(store->space);
     checkpointer->records = log_records(store->log);
     checkpointer->floor = checkpointer->begun = log_head(store->log);
     if (store->keeps_floor)
@@ -617,7 +618,7 @@ static void write_done(Worker *here, OffloadJob *job) {
                     checkpointer->store->dir, status_text(write->status));
     }
     checkpointer->failures = write->status == OK ? 0 : checkpointer->failures + 1;
-    store_space_end_checkpoint(checkpointer->store->space);
+    store_space_end_checkpoint(checkpointer->store->space, write->status);
     store_memory_end_checkpoint(checkpointer->store->memory, checkpointer->state_bytes);
     if (write->status == ERR_FULL)
         log_lend_space(checkpointer->store->log);

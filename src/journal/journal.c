@@ -737,6 +737,7 @@ static void on_turn(TurnHook *hook) {
     journal->lacks_room = false;
     journal->has_taken_memory |= delivered != 0;
     store_memory_end_turn(journal);
+    store_space_end_turn(journal);
     if (journal->home->index == 0) {
         index_watch_consider(journal->store->index_watch);
         store_space_consider(journal->store->space);

@@ -105,6 +105,7 @@ struct Journal {
     LogPosition nudged_at;
     bool is_nudge_out, wants_nudge;
     uint64_t stored, state_bytes; /* journal_count_stored and _state, in this turn */
+    uint64_t indexed;             /* journal_count_index, in this turn */
     bool has_taken_memory;        /* in this turn */
     CleanRound *round;            /* that is at work here; NULL = none */
     PendingOutcomes outcomes;

@@ -34,6 +34,12 @@ struct StoreSpace {
     AtomicCount is_full, is_reclaiming, is_watched;
 
     AtomicCount claimed; /* IndexRoom */
+
+    /* The sum of journal_count_index, and the same as of the beginning of the last checkpoint that
+     * was written. */
+    AtomicCount indexed, indexed_saved;
+    uint64_t indexed_begun; /* as of the beginning of the one that is being made */
+    AtomicCount is_saving;  /* one is being made that is likely to succeed */
 };
 
 static void on_timer(Timer *timer);
@@ -107,8 +113,22 @@ static bool awaits_spares(const Log *log, const SpaceBudget *budget) {
     return in_files < budget->allocated && free_bytes >= budget->spare_free + budget->segment;
 }
 
+/* The reserve has a step for new index files, but publishers can outrun a slow checkpoint by more.
+ * If they took that room, each later checkpoint would fail, and free nothing. */
+static bool awaits_checkpoint(const StoreSpace *space) {
+    if (!atomic_count_get(&space->is_saving))
+        return false;
+    const uint64_t unsaved =
+        minus_or_zero(atomic_count_get(&space->indexed), atomic_count_get(&space->indexed_saved));
+    const SpaceBudget budget = store_space_budget(space);
+    return unsaved > budget.step &&
+           log_room(space->store->log) < budget.publish + (unsaved - budget.step);
+}
+
 bool store_space_delays(const StoreSpace *space) {
     const Log *log = space->store->log;
+    if (!store_space_is_full(space) && awaits_checkpoint(space))
+        return true;
     if (!(log_is_tight(log) || log_is_contended(log)) || log_is_failed(log))
         return false;
     const SpaceBudget budget = store_space_budget(space);
@@ -152,6 +172,20 @@ bool journal_delays_messages(const Journal *journal, const JournalGroup *group,
             (group->replica && replica_exceeds_window(group->replica, in_flight_bytes)));
 }
 
+/* --- on each worker --- */
+
+void journal_count_index(Journal *journal, uint64_t new_subject_bytes) {
+    journal->indexed += INDEX_ENTRY_BYTES;
+    if (new_subject_bytes)
+        journal->indexed += INDEX_ENTRY_BYTES + new_subject_bytes;
+}
+
+void store_space_end_turn(Journal *journal) {
+    if (journal->indexed)
+        (void)atomic_count_add(&journal->store->space->indexed, journal->indexed);
+    journal->indexed = 0;
+}
+
 /* --- on all[0] --- */
 
 static void set_headroom(StoreSpace *space, uint64_t bytes) {
@@ -190,7 +224,16 @@ void store_space_note_checkpoint(StoreSpace *space, uint64_t bytes, uint64_t mer
     store_space_plan(space);
 }
 
-void store_space_end_checkpoint(StoreSpace *space) {
+/* Publishers do not wait for checkpoints that keep failing. */
+void store_space_begin_checkpoint(StoreSpace *space) {
+    space->indexed_begun = atomic_count_get(&space->indexed);
+    atomic_count_set(&space->is_saving, checkpointer_failures(space->store->checkpointer) <= 1);
+}
+
+void store_space_end_checkpoint(StoreSpace *space, Status status) {
+    if (status == OK)
+        atomic_count_set(&space->indexed_saved, space->indexed_begun);
+    atomic_count_set(&space->is_saving, false);
     atomic_count_set(&space->claimed, 0);
 }
 

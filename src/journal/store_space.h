@@ -12,6 +12,9 @@
 bool journal_delays_messages(const Journal *journal, const JournalGroup *group,
                              uint64_t in_flight_bytes);
 enum { SPACE_POLL_MS = 5 };
+/* A message was stored, which the next index file will have. new_subject_bytes: the length of its
+ * subject, or 0 if that file has the subject already. */
+void journal_count_index(Journal *journal, uint64_t new_subject_bytes);
 /* What a merge of index files may take of the checkpoint that is being made. Any worker. */
 IndexRoom journal_index_room(const Journal *journal);
 
@@ -37,11 +40,15 @@ void store_space_consider(StoreSpace *space);
 /* On all[0]: the facts of the budget. */
 void store_space_note_segments(StoreSpace *space, uint64_t live, uint64_t largest);
 void store_space_note_checkpoint(StoreSpace *space, uint64_t bytes, uint64_t merge_bytes);
-/* On all[0]: its merges have written what they claimed. */
-void store_space_end_checkpoint(StoreSpace *space);
+/* On all[0]. At the end, its merges have written what they claimed. */
+void store_space_begin_checkpoint(StoreSpace *space);
+void store_space_end_checkpoint(StoreSpace *space, Status status);
 /* On all[0]: a round of cleaning is to write so much; it will give so much more than it took. */
 void store_space_begin_round(StoreSpace *space, uint64_t bytes);
 void store_space_end_round(StoreSpace *space, uint64_t gain);
+
+/* On each worker, at its submit step. */
+void store_space_end_turn(Journal *journal);
 
 /* The rest is for any thread. */
 SpaceBudget store_space_budget(const StoreSpace *space);
@@ -49,7 +56,7 @@ SpaceBudget store_space_budget(const StoreSpace *space);
 bool store_space_is_unwatched(const StoreSpace *space);
 /* Publishes are refused. */
 bool store_space_is_full(const StoreSpace *space);
-/* Publishes wait for the cleaner. In a full store that concerns delete markers. */
+/* Publishes wait for the cleaner or a checkpoint. In a full store that concerns delete markers. */
 bool store_space_delays(const StoreSpace *space);
 /* One of the two. */
 bool store_space_is_low(const StoreSpace *space);

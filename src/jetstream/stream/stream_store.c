@@ -9,6 +9,7 @@
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/update_race.h"
 #include "journal/store_memory.h"
+#include "journal/store_space.h"
 #include "proto/subject.h"
 
 void stream_remember_msg_id(Stream *stream, const PubHeaders *ask, uint64_t seq, int64_t time_ns) {
@@ -53,9 +54,10 @@ static void count_unsaved(Stream *stream, uint64_t subjects_before, Slice subjec
     Journal *journal = stream->js->journal;
     if (stream->group.is_memory)
         return;
+    const bool is_new = stream->subjects.entry_count > subjects_before;
     journal_count_stored(journal, 1);
-    if (stream->subjects.entry_count > subjects_before &&
-        subjects_before < journal_inline_max(journal))
+    journal_count_index(journal, is_new ? subject.len : 0);
+    if (is_new && subjects_before < journal_inline_max(journal))
         journal_count_state(journal, subject.len);
 }
 

@@ -12,8 +12,6 @@
 
 /* An edit or a move is written with each checkpoint and kept on the heap, a removal is one bit. */
 enum { PATCH_WEIGHT = 32 };
-/* About the most that a message or a subject takes in a file, beside the text. */
-enum { BYTES_PER_WEIGHT = 24 };
 /* The memory of a merge, about: for each name of the input; for each subject in the new hash; for
  * each entry of the merged files; for all that a subject takes if there is only one pass. */
 enum { NAME_MEMORY = 64, HASH_MEMORY = 8, ENTRY_MEMORY = 4, ONE_PASS_MEMORY = 24 };
@@ -85,7 +83,7 @@ static uint64_t weigh_new(const IndexInput *in) {
 }
 
 static uint64_t estimate_new(const IndexInput *in, uint64_t weight) {
-    uint64_t bytes = weight * BYTES_PER_WEIGHT;
+    uint64_t bytes = weight * INDEX_ENTRY_BYTES;
     for (uint32_t name = 0; name < in->name_count; name++)
         bytes += in->text(in->cookie, name).len;
     return bytes;
@@ -96,7 +94,7 @@ static uint64_t estimate_new(const IndexInput *in, uint64_t weight) {
 static uint64_t estimate_level(const IndexInput *in, size_t level, uint64_t removed) {
     CLEANUP(path_free) char *path = index_folder_path(in->folder, in->base->layout.files.at[level]);
     const uint64_t messages = index_file_message_count(in->base->levels[level].file);
-    uint64_t bytes = messages * 2 * BYTES_PER_WEIGHT;
+    uint64_t bytes = messages * 2 * INDEX_ENTRY_BYTES;
     if (messages && path_file_bytes(path, &bytes) == OK)
         bytes = (bytes / messages + 1) * (messages - removed);
     return bytes + bytes / 4;

@@ -4,6 +4,9 @@
 
 #include "store/index_file/index_stack.h"
 
+/* About the most that a message or a subject takes in a file, beside the text. */
+enum { INDEX_ENTRY_BYTES = 24 };
+
 /* The messages of a page. subject is a name of the source (or INDEX_FILE_NO_SUBJECT), and next may
  * lead beyond the file. */
 typedef struct IndexFileFill {
