@@ -25,7 +25,9 @@ def until_empty(life: Life, nodes: list[Host]) -> None:
 
 def join(life: Life, count: int) -> list[Host]:
     taken = {host.name for host in life.site.hosts}
-    names = (name for at in itertools.count(1) if (name := f"n{at}") not in taken)
+    # A request for "n1" is also answered by "n10", and the nats tool would then wait without end.
+    spelt = (f"n{at}" if at < 10 else f"m{at}" for at in itertools.count(1))
+    names = (name for name in spelt if name not in taken)
     hosts = [Host(life.site, name, CURRENT) for name in itertools.islice(names, count)]
     with life.other_clients():
         life.nodes.extend(hosts)
