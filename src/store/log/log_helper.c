@@ -1,8 +1,10 @@
 /* The log's helper thread, and the jobs that the log thread gives it. */
 #include "base/log.h"
 #include "base/mem.h"
+#include "io/disk_in_place.h"
 #include "store/format/path.h"
 #include "store/log/log_private.h"
+#include "store/log/log_space.h"
 
 typedef enum JobKind { JOB_MAKE, JOB_REMOVE, JOB_WIPE, JOB_SYNC, JOB_RESUME, JOB_STOP } JobKind;
 
@@ -43,6 +45,8 @@ static void job_run(HelperJob *job) {
         break;
     case JOB_REMOVE:
         job->status = remove_file(job->log, job->path);
+        if (log_is_tight(job->log)) /* or the store would seem full until that space shows */
+            disk_await_freed_space(job->log->log_dir);
         break;
     case JOB_WIPE:
         job->status = log_wipe_file(job->log, job->path, job->spare.bytes);
