@@ -120,7 +120,7 @@ static void gather(Side *side, const char *own_cluster, bool has_list, json_t *s
         if (is_member(servers, own_cluster, jsz))
             note_answer(servers, jsz);
     }
-    natsSubscription_Destroy(answers);
+    side_unsubscribe(side, answers);
     natsInbox_Destroy(inbox);
 }
 

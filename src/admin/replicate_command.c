@@ -63,7 +63,7 @@ static json_t *ask_for_view(Run *run, natsStatus *out_status) {
             side->connection, "$SYS.REQ.SERVER.PING.CLUSTERZ", inbox, body);
     if (*out_status == NATS_OK)
         view = await_leaders_view(side, answers, out_status);
-    natsSubscription_Destroy(answers);
+    side_unsubscribe(side, answers);
     natsInbox_Destroy(inbox);
     free(body);
     return view;

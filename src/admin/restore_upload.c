@@ -11,13 +11,14 @@ enum {
 bool inbox_open(Inbox *inbox, Side *side) {
     natsStatus status = natsInbox_Create(&inbox->subject);
 
+    inbox->side = side;
     if (status == NATS_OK)
         status = natsConnection_SubscribeSync(&inbox->messages, side->connection, inbox->subject);
     return status == NATS_OK || side_fail(side, "subscribe: %s", natsStatus_GetText(status));
 }
 
 void inbox_close(Inbox *inbox) {
-    natsSubscription_Destroy(inbox->messages);
+    side_unsubscribe(inbox->side, inbox->messages);
     natsInbox_Destroy(inbox->subject);
 }
 

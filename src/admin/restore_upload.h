@@ -5,6 +5,7 @@
 #include "admin/side.h"
 
 typedef struct Inbox {
+    const Side *side;
     natsInbox *subject;
     natsSubscription *messages;
 } Inbox;

@@ -54,6 +54,8 @@ void sides_prepare_tls(void);
 /* The error names each server and why it failed, without the logins of the URLs. */
 bool side_open(Side *side);
 void side_close(Side *side);
+/* Use it instead of natsSubscription_Destroy, before side_close. NULL-safe. */
+void side_unsubscribe(const Side *side, natsSubscription *subscription);
 
 /* Replaces the error's text; returns false. */
 bool side_fail(Side *side, const char *format, ...) __attribute__((format(printf, 2, 3)));

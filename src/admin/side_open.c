@@ -315,6 +315,16 @@ bool side_open(Side *side) {
     return status == NATS_OK;
 }
 
+/* The reading thread of libnats 3.4 holds no reference to the subscription that it delivers to. It
+ * has left this one when it has read the answer to a later ping. */
+void side_unsubscribe(const Side *side, natsSubscription *subscription) {
+    if (!subscription)
+        return;
+    (void)natsSubscription_Unsubscribe(subscription);
+    (void)natsConnection_FlushTimeout(side->connection, SIDE_CLOSE_MS);
+    natsSubscription_Destroy(subscription);
+}
+
 void side_close(Side *side) {
     natsConnection_Destroy(side->connection);
     side->connection = NULL;

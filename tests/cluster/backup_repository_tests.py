@@ -9,9 +9,9 @@ import time
 from pathlib import Path
 
 from replicas import administer, create_filled, messages_of, until_on, wipe
-from rig import ACCOUNTS, healthy_cluster, store
+from rig import ACCOUNTS, SYSTEM, healthy_cluster, store
 from run import test
-from server import Server, until
+from server import HANG_S, Server, until
 from wire import Wire
 
 
@@ -188,3 +188,20 @@ def a_drill_fails_when_the_backups_of_one_member_have_stopped(context):
         administer(n1, "SERVER.REMOVE", {"peer": "n2"})
         until(lambda: tool(n1, "backup") and b"n2" not in max(target.glob("n1/manifests/*"), key=os.path.getmtime).read_bytes(), "a backup without n2")
         assert "the server was removed" in str(drill(code=0)["warnings"])
+
+
+@test(only_ours=True)
+def a_command_survives_answers_that_come_when_it_has_enough(context):
+    """Large ones keep the client library busy with a subscription while the command ends that."""
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire(**SYSTEM) as wire:
+        member = cluster["n1"]
+        env = os.environ | {"NATS_URL": member.url, "NATS_USER": "sys", "NATS_PASSWORD": "sys", "MALLOC_PERTURB_": "165"}
+        wire.sub("$SYS.REQ.SERVER.PING.JSZ")
+        wire.flush()
+        for _ in range(50):
+            with subprocess.Popen([member.binary, "backup", "--cluster", "--region", "none"], env=env, stderr=subprocess.PIPE, text=True) as command:
+                reply = wire.take(lambda op: not isinstance(op, str)).reply
+                for _ in range(20):
+                    wire.pub(reply, b"{}" + b" " * 100_000)
+                said = command.communicate(timeout=HANG_S)[1]
+            assert command.returncode == 2 and "no server is in a cluster named" in said, command.returncode

@@ -146,7 +146,7 @@ bool target_open(Target *target, bool may_change) {
 }
 
 void target_close(Target *target) {
-    natsSubscription_Destroy(target->replies);
+    side_unsubscribe(&target->admin.side, target->replies);
     natsInbox_Destroy(target->inbox);
     admin_close(&target->admin);
     buf_done(&target->subject);

@@ -153,7 +153,7 @@ static bool attempt(const Writes *writes) {
     buf_printf(&pattern, "%s.*", inbox);
     if (natsConnection_SubscribeSync(&replies, connection, buf_text(&pattern)) == NATS_OK)
         receive(writes, replies, send_open(writes, inbox));
-    natsSubscription_Destroy(replies);
+    side_unsubscribe(writes->changes->to, replies);
     natsInbox_Destroy(inbox);
     buf_done(&pattern);
     for (size_t i = 0; i < writes->len; i++)

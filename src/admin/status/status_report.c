@@ -61,7 +61,7 @@ static json_t *request_next(Request *request) {
 }
 
 static void request_close(Request *request) {
-    natsSubscription_Destroy(request->answers);
+    side_unsubscribe(request->side, request->answers);
 }
 
 static json_t *ask(Side *side, const char *id, const char *verb, json_t *body,
