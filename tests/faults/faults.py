@@ -16,7 +16,7 @@ import copy_on_write  # noqa: E402
 import files  # noqa: E402
 import restored  # noqa: E402
 import runner  # noqa: E402
-import slow_index  # noqa: E402
+import index_room  # noqa: E402
 import small_disk  # noqa: E402
 from layer import *  # noqa: E402,F403
 from load import Load, Wrong, must, until  # noqa: E402
@@ -398,7 +398,7 @@ def only_a_lack_of_space_removes_old_backups(context):
         must("backups reach back only to" in done.stdout, done)
 
 
-for one in (*copy_on_write.TESTS, *bad_sectors.TESTS, *slow_index.TESTS):
+for one in (*copy_on_write.TESTS, *bad_sectors.TESTS, *index_room.TESTS):
     test(one)
 
 

@@ -83,7 +83,7 @@ static void finish(StreamBuild *build, Status status) {
 }
 
 static Status why_failed(const StreamBuild *build) {
-    return build->status == ERR_FULL ? ERR_FULL : ERR_IO;
+    return build->status == ERR_FULL || build->status == ERR_AGAIN ? build->status : ERR_IO;
 }
 
 static void finish_and_free(StreamBuild *build, Status status) {
@@ -160,6 +160,13 @@ bool stream_build_has_many_changes(const Stream *stream, uint64_t cut) {
     if (cut > end)
         changed += msg_index_count_from(index, end) - msg_index_count_from(index, cut);
     return changed > journal_heap_changes_max(stream->js->journal, base != NULL);
+}
+
+/* Whether a checkpoint can do without the file, and the changes stay in memory. */
+static bool may_wait_for_merge(const Stream *stream) {
+    return stream->index->base && !stream->group.wants_index_file &&
+           first_to_replace(stream) == UINT64_MAX &&
+           journal_memory_state(stream->js->journal) == MEMORY_AMPLE;
 }
 
 static bool needs_index_file(const Stream *stream, uint64_t generation, uint64_t cut) {
@@ -254,6 +261,7 @@ bool stream_build_begin(Stream *stream, GroupFreeze *freeze, const StateSaver *s
                     "account=%.*s stream=%.*s "
                     "next=\"no data is lost; check the disk\"",
                     SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)));
+    build->may_wait = may_wait_for_merge(stream);
     stream->group.wants_index_file = false;
     begin_index_file(build, cut);
     return true;
@@ -285,7 +293,9 @@ static void on_written(Worker *here, OffloadJob *job) {
         return;
     }
     stream->group.merge_bytes = build->is_void ? 0 : build->merge_bytes;
-    if (build->status) {
+    if (build->status == OK) {
+        stream_state_add_layout(&build->freeze->state, build->next->stack);
+    } else if (build->status != ERR_AGAIN) {
         char *path = index_folder_path(build->folder, build->generation);
         LOG_WARNING("index file not written",
                     "account=%.*s stream=%.*s path=%s why=%s "
@@ -295,8 +305,6 @@ static void on_written(Worker *here, OffloadJob *job) {
                     build->status == ERR_MEMORY ? "give the server more memory"
                                                 : "check the disk and its free space");
         mem_free(path);
-    } else {
-        stream_state_add_layout(&build->freeze->state, build->next->stack);
     }
     if (build->is_void) {
         finish_and_free(build, build->status ? why_failed(build) : OK);

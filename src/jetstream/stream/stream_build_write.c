@@ -81,6 +81,7 @@ void stream_build_write(OffloadJob *job) {
                               .room = build->room.claimed ? &build->room : NULL,
                               .out_merge_bytes = &build->merge_bytes,
                               .memory_bytes = build->memory_bytes,
+                              .may_wait = build->may_wait,
                               .cookie = build,
                               .name_count = (uint32_t)build->names.len,
                               .text = text_of_name,

@@ -69,6 +69,10 @@ uint32_t index_file_subject_count(const IndexFile *index_file) {
     return index_file->head.subject_count;
 }
 
+uint64_t index_file_text_bytes(const IndexFile *file) {
+    return file->head.sections[INDEX_FILE_TEXTS].bytes;
+}
+
 const IndexFileSegment *index_file_segments(const IndexFile *index_file, size_t *out_count) {
     *out_count = index_file->head.sections[INDEX_FILE_SEGMENTS].bytes / sizeof(IndexFileSegment);
     return index_file->lists[INDEX_FILE_SEGMENTS];

@@ -143,6 +143,8 @@ void index_file_inspect(uint64_t count_max);
 const IndexFilePage *index_file_pages(const IndexFile *file, size_t *out_count);
 uint64_t index_file_message_count(const IndexFile *file);
 uint32_t index_file_subject_count(const IndexFile *file);
+/* What the texts of its subjects take in the file. */
+uint64_t index_file_text_bytes(const IndexFile *file);
 const IndexFileSegment *index_file_segments(const IndexFile *file, size_t *out_count);
 size_t index_file_due_count(const IndexFile *file);
 IndexFileDue index_file_due(const IndexFile *file, size_t i);

@@ -12,6 +12,8 @@
 
 /* An edit or a move is written with each checkpoint and kept on the heap, a removal is one bit. */
 enum { PATCH_WEIGHT = 32 };
+/* Of the room: what entries for removed subjects may take while a merge waits for it. */
+enum { LOSS_SHARE = 4 };
 /* The memory of a merge, about: for each name of the input; for each subject in the new hash; for
  * each entry of the merged files; for all that a subject takes if there is only one pass. */
 enum { NAME_MEMORY = 64, HASH_MEMORY = 8, ENTRY_MEMORY = 4, ONE_PASS_MEMORY = 24 };
@@ -62,6 +64,11 @@ static IndexPatch make_patch(const IndexInput *in) {
     return patch;
 }
 
+static IndexPatch part_of(const IndexStack *base, const IndexPatch *patch, size_t level) {
+    return index_patch_range(patch, index_stack_end(base, level) / INDEX_FILE_PAGE_SLOTS,
+                             index_stack_end(base, level + 1) / INDEX_FILE_PAGE_SLOTS);
+}
+
 static uint64_t count_removed(const IndexStack *base, const IndexPatch *part) {
     uint64_t count = 0;
     size_t page;
@@ -90,14 +97,16 @@ static uint64_t estimate_new(const IndexInput *in, uint64_t weight) {
 }
 
 /* What the remaining messages of a file add to a merge, with a quarter for wider columns and the
- * positions file. */
+ * positions file. Texts hardly grow. */
 static uint64_t estimate_level(const IndexInput *in, size_t level, uint64_t removed) {
     CLEANUP(path_free) char *path = index_folder_path(in->folder, in->base->layout.files.at[level]);
-    const uint64_t messages = index_file_message_count(in->base->levels[level].file);
-    uint64_t bytes = messages * 2 * INDEX_ENTRY_BYTES;
-    if (messages && path_file_bytes(path, &bytes) == OK)
-        bytes = (bytes / messages + 1) * (messages - removed);
-    return bytes + bytes / 4;
+    const IndexFile *file = in->base->levels[level].file;
+    const uint64_t messages = index_file_message_count(file);
+    uint64_t bytes;
+    if (!messages || path_file_bytes(path, &bytes) != OK)
+        bytes = messages * 2 * INDEX_ENTRY_BYTES;
+    bytes += bytes / 16 + minus_or_zero(bytes, index_file_text_bytes(file)) / 16 * 3;
+    return messages ? (bytes / messages + 1) * (messages - removed) : 0;
 }
 
 /* Of these bytes, what the file's entries for subjects of older files take. */
@@ -105,6 +114,26 @@ static uint64_t estimate_replacements(const IndexFile *file, uint64_t bytes) {
     const uint64_t messages = index_file_message_count(file),
                    subjects = index_file_subject_count(file);
     return subjects > messages ? bytes / (subjects + messages) * (subjects - messages) : 0;
+}
+
+/* While the file stays, the new one has an entry for each of its subjects that has lost messages.
+ */
+static uint64_t estimate_losses(const IndexInput *in, size_t level) {
+    const IndexFile *file = in->base->levels[level].file;
+    const IndexPatch part = part_of(in->base, &in->changes, level);
+    const uint64_t subjects = index_file_subject_count(file);
+    uint64_t removed = 0, before[INDEX_FILE_PAGE_WORDS];
+    size_t page;
+
+    for (size_t i = 0; i < part.pages.len; i++)
+        if (index_stack_find_page(in->base, part.pages.at[i].number, &page)) {
+            index_stack_live(in->base, page, before);
+            removed += index_file_count(before) - index_file_count(part.pages.at[i].live);
+        }
+    if (!removed || !subjects)
+        return 0;
+    return (removed < subjects ? removed : subjects) *
+           (index_file_text_bytes(file) / subjects + INDEX_ENTRY_BYTES);
 }
 
 static uint64_t room_for_merge(const IndexInput *in) {
@@ -140,23 +169,33 @@ static bool is_full(const IndexInput *in, const IndexFile *file) {
            index_has_few_subjects(index_file_subject_count(file), messages);
 }
 
+typedef struct Choice {
+    size_t kept;            /* so many files stay */
+    uint64_t claimed_bytes; /* of the new file, if it fits and has more than the new messages */
+    uint64_t loss_bytes;    /* estimate_losses of the files that stay */
+    uint64_t other_bytes;   /* of the changes that are not removals */
+    uint64_t unfit_bytes;   /* of a merge that is due and does not fit, or 0 */
+} Choice;
+
 /* A file weighs as much as it has messages and subjects. It is merged, with all later ones, when
  * these and its own changes weigh as much; a full one, when the changes of all these outweigh what
  * is left. So a message is written O(log n) times, and each merge costs about what has changed
  * since the last. Of the merges that are due, the largest one that fits is made. */
-static size_t count_kept(const IndexInput *in, const IndexPatch *patch) {
+static Choice choose(const IndexInput *in, const IndexPatch *patch, uint64_t room) {
     const IndexStack *base = in->base;
     const uint64_t merge_from = in->merge_from < in->generation ? in->merge_from : in->generation;
-    uint64_t later = weigh_new(in), all_changed = 0;
-    const uint64_t room = room_for_merge(in);
-    uint64_t bytes = estimate_new(in, later), fit_bytes = 0, unfit_bytes = 0, replacements = 0;
-    size_t kept = base->len < INDEX_FILES_MAX ? base->len : INDEX_FILES_MAX - 1;
+    uint64_t later = weigh_new(in), all_changed = 0, losses[INDEX_FILES_MAX + 1] = {0};
+    uint64_t merged_bytes = estimate_new(in, later), replacements = 0;
 
+    for (size_t l = 0; l < base->len; l++) /* of the files before each */
+        losses[l + 1] = losses[l] + estimate_losses(in, l);
+    Choice choice = {.kept = base->len < INDEX_FILES_MAX ? base->len : INDEX_FILES_MAX - 1,
+                     .claimed_bytes = losses[base->len] <= room ? losses[base->len] : 0,
+                     .other_bytes = merged_bytes + (in->changes.edits.len + in->changes.moves.len) *
+                                                       INDEX_ENTRY_BYTES};
     for (size_t l = base->len; l-- > 0;) {
         const IndexFile *file = base->levels[l].file;
-        const IndexPatch part =
-            index_patch_range(patch, index_stack_end(base, l) / INDEX_FILE_PAGE_SLOTS,
-                              index_stack_end(base, l + 1) / INDEX_FILE_PAGE_SLOTS);
+        const IndexPatch part = part_of(base, patch, l);
         const uint64_t weight = index_file_message_count(file) + index_file_subject_count(file);
         const uint64_t removed = count_removed(base, &part);
         const uint64_t changed = removed + PATCH_WEIGHT * (part.edits.len + part.moves.len);
@@ -167,36 +206,51 @@ static size_t count_kept(const IndexInput *in, const IndexPatch *patch) {
                             estimate_memory(base, l) <= memory_for_merge(in);
         const bool is_forced = base->layout.files.at[l] >= merge_from;
         const uint64_t own = estimate_level(in, l, removed);
-        bytes += own;
+        merged_bytes += own;
         if (l == 0) /* a merge of all files has each subject once, or not at all */
-            bytes -= replacements;
+            merged_bytes -= replacements;
         replacements += estimate_replacements(file, own);
+        const uint64_t bytes = merged_bytes + losses[l];
         if (is_forced || (is_due && bytes <= room))
-            kept = l;
-        if ((is_forced || is_due) && bytes > room)
-            unfit_bytes = bytes;
-        else if (kept == l && bytes <= room)
-            fit_bytes = bytes;
+            choice.kept = l;
+        if ((is_forced || is_due) && bytes > room) {
+            choice.unfit_bytes = bytes;
+        } else if (choice.kept == l && bytes <= room) {
+            choice.unfit_bytes = 0; /* a merge of fewer files may have needed more */
+            choice.claimed_bytes = bytes;
+        }
         later += weight - removed;
     }
-    if (in->room)
-        (void)atomic_count_add(in->room->claimed, fit_bytes);
-    if (in->out_merge_bytes)
-        *in->out_merge_bytes = unfit_bytes;
-    return kept;
+    choice.loss_bytes = losses[choice.kept];
+    return choice;
 }
 
-/* Returns how many files stay. */
-static size_t plan(const IndexInput *in, IndexLayout *layout) {
-    IndexPatch whole = make_patch(in);
-    const size_t kept = count_kept(in, &whole);
-    const IndexPatch part =
-        index_patch_range(&whole, 0, index_stack_end(in->base, kept) / INDEX_FILE_PAGE_SLOTS);
+/* Entries for removed subjects would be most of the file, and take much of the room that a merge
+ * lacks, which would drop them. In a checkpoint a removal takes a byte. */
+static bool is_better_to_wait(const Choice *choice, uint64_t room) {
+    return choice->unfit_bytes && choice->loss_bytes > room / LOSS_SHARE &&
+           choice->loss_bytes > choice->other_bytes;
+}
 
-    layout->files = in->base->layout.files;
-    layout->patch = index_patch_join(&part, &(IndexPatch){0});
+static Status plan(const IndexInput *in, IndexLayout *layout, size_t *out_kept) {
+    IndexPatch whole = make_patch(in);
+    const uint64_t room = room_for_merge(in);
+    const Choice choice = choose(in, &whole, room);
+    const bool waits = in->may_wait && is_better_to_wait(&choice, room);
+
+    if (in->out_merge_bytes)
+        *in->out_merge_bytes = choice.unfit_bytes;
+    if (!waits) {
+        const IndexPatch part = index_patch_range(
+            &whole, 0, index_stack_end(in->base, choice.kept) / INDEX_FILE_PAGE_SLOTS);
+        if (in->room)
+            (void)atomic_count_add(in->room->claimed, choice.claimed_bytes);
+        layout->files = in->base->layout.files;
+        layout->patch = index_patch_join(&part, &(IndexPatch){0});
+        *out_kept = choice.kept;
+    }
     index_patch_done(&whole);
-    return kept;
+    return waits ? ERR_AGAIN : OK;
 }
 
 /* One pass is faster, but it must leave most of the memory to the publishers. A small merge that
@@ -214,9 +268,11 @@ Status index_stack_write(const IndexInput *input, IndexStack **out_stack) {
     IndexLayout layout = {0};
     IndexFile *file;
     Status status = input->base ? index_try_blocking(read_kept, (void *)(uintptr_t)input) : OK;
+    IndexMergePlan merge = {0};
+    if (status == OK && input->base)
+        status = plan(input, &layout, &merge.kept);
     if (status != OK)
         return status;
-    IndexMergePlan merge = {.kept = input->base ? plan(input, &layout) : 0};
     char *path = index_folder_path(input->folder, input->generation);
 
     layout.files.at[merge.kept] = input->generation;

@@ -38,6 +38,7 @@ typedef struct IndexInput {
     const IndexRoom *room;     /* NULL: every merge fits */
     uint64_t *out_merge_bytes; /* NULL, or gets the size of a due merge that does not fit, or 0 */
     uint64_t memory_bytes;     /* that it may take; 0 = any. A merge that needs more is put off */
+    bool may_wait; /* for the room of a merge: the changes can be saved without a file */
 
     /* The source of all that is new; called on the writing thread. It has a name, counted from 0,
      * for each subject that has got or lost messages since base and still has some. */
@@ -57,5 +58,5 @@ typedef struct IndexInput {
 /* Writes the file (by way of a temporary name), syncs it and its directory, and opens it.
  * ERR_CORRUPT: a file that is to be merged is damaged; nothing is written, so that damage never
  * gets a good checksum. ERR_MEMORY: a merge that cannot be put off needs more than memory_bytes.
- * Blocking, offload. */
+ * ERR_AGAIN, only with may_wait: nothing is written. Blocking, offload. */
 MUST_CHECK Status index_stack_write(const IndexInput *input, IndexStack **out_stack);
