@@ -4,7 +4,7 @@ import os
 import re
 import subprocess
 
-from replicas import configure, create_filled, messages_of, until_on, wipe
+from replicas import configure, create_filled, lead_catalog_from, messages_of, until_on, wipe
 from replicated import store_of
 from rig import ask, healthy_cluster, store
 from run import test
@@ -60,6 +60,17 @@ def a_repair_that_is_not_done_exits_with_2(context):
 
         assert "replicas stay there: 1" in repair(n1, "evacuate n2 --force", 1)
         assert "Done" in repair(n1, "evacuate n2 --undo", 0)
+
+
+@test(only_ours=True)
+def an_evacuation_ends_when_the_nats_tool_can_remove_the_server(context):
+    """That tool does not find the meta leader among the peers."""
+    with healthy_cluster(context.binary) as cluster:
+        for member in cluster:
+            lead_catalog_from(member)
+            assert "Done" in repair(member, f"evacuate {member.name} --force", 0)
+            assert member.get("/jsz")["meta_cluster"].get("leader") != member.name
+            repair(member, f"evacuate {member.name} --undo", 0)
 
 
 @test(only_ours=True)

@@ -65,6 +65,7 @@ class Operator:
     def follow_with_next_steps(self, section, since=""):
         """Also runs the commands that init prints, from that text on."""
         said = self.follow(section)
+        assert since in said, said
         self.run("\n".join(re.findall("(?m)^    .*", said[said.index(since) :])), "new-shell")
 
     def wait_for_health(self):

@@ -44,6 +44,12 @@ static size_t visit_obstacles(const json_t *view, bool is_printed) {
     return count;
 }
 
+/* It is about to hand that over. Until then the nats tool cannot remove it. */
+static bool still_leads(const Repair *repair, const char *name) {
+    return is_evacuated(repair, name) &&
+           strcmp(text_of(view_cluster(repair->view), "meta_leader"), name) == 0;
+}
+
 /* It has no time limit while a replica moves, as a large one may take hours. */
 static RepairEnd await_empty(Repair *repair, const char *name) {
     int64_t moved_ms = nats_Now(), shown_ms = moved_ms;
@@ -52,7 +58,11 @@ static RepairEnd await_empty(Repair *repair, const char *name) {
         const json_int_t left = replicas_on(repair, name);
         const int64_t now_ms = nats_Now();
         if (view_has_leader(repair->view) && left == 0) {
+            if (still_leads(repair, name) && now_ms - moved_ms <= REPAIR_STUCK_MS)
+                continue;
             print_safely(stdout, "Done: %s has no replicas.\n", name);
+            if (still_leads(repair, name))
+                (void)puts("It is still the meta leader, since no other server has taken over.");
             return REPAIR_DONE;
         }
         if (is_any_move_under_way(repair->view))
