@@ -11,5 +11,5 @@
 MUST_CHECK Status disk_overwrite_in_place(const char *dir);
 /* The file is on btrfs, and lacks the attribute. */
 bool disk_copies_on_write(const char *path);
-/* Returns when disk_free_bytes counts the files that were removed. btrfs would take 30 s. */
-void disk_await_freed_space(const char *dir);
+/* Returns when disk_free_bytes counts what was written and removed. btrfs would take 30 s. */
+void disk_refresh_free_bytes(const char *dir);

@@ -604,7 +604,7 @@ bool disk_copies_on_write(const char *path) {
     return copies;
 }
 
-void disk_await_freed_space(const char *dir) {
+void disk_refresh_free_bytes(const char *dir) {
     const int fd = open_on_btrfs(dir);
     if (fd < 0)
         return;

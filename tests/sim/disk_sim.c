@@ -678,7 +678,7 @@ bool disk_copies_on_write(const char *path) {
     return false;
 }
 
-void disk_await_freed_space(const char *dir) {
+void disk_refresh_free_bytes(const char *dir) {
     (void)dir;
 }
 

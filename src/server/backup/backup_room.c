@@ -149,7 +149,7 @@ Status backup_room_check(const BackupRoom *room, uint64_t bytes) {
 static void await_freed_space(const BackupRoom *room, uint64_t before, uint64_t freed) {
     uint64_t now;
 
-    disk_await_freed_space(target_name(target_of(room)));
+    disk_refresh_free_bytes(target_name(target_of(room)));
     for (int ms = 0; ms < FREEING_MS_MAX && freed >= MIB; ms += FREEING_POLL_MS) {
         if (!measure_free(room, &now) || most(now, before) - least(now, before) >= freed / 4 ||
             target_check_stop(target_of(room)) != OK)
@@ -182,7 +182,7 @@ static Status remove_unfinished(BackupRoom *room) {
     if (!backup_room_is_the_stores(room))
         return OK;
     const Status status = retention_remove_unfinished(&room->retention);
-    disk_await_freed_space(room->store_dir);
+    disk_refresh_free_bytes(room->store_dir);
     return status;
 }
 

@@ -35,6 +35,17 @@ static Status remove_file(const Log *log, const char *path) {
     return status == OK || status == ERR_NOT_FOUND ? disk_sync_dir(log->log_dir) : status;
 }
 
+/* On btrfs a new file would count as free space for a while, and a removed one as used. That
+ * matters when room is tight, or when the error has grown to a good part of it. */
+static void refresh_free_bytes(Log *log, uint64_t made_bytes) {
+    enum { ROOM_SHARE = 8 };
+    log->unrefreshed_bytes += made_bytes;
+    if (!log_is_tight(log) && log->unrefreshed_bytes < log_room(log) / ROOM_SHARE)
+        return;
+    disk_refresh_free_bytes(log->log_dir);
+    log->unrefreshed_bytes = 0;
+}
+
 static void job_run(HelperJob *job) {
     switch (job->kind) {
     case JOB_MAKE:
@@ -42,11 +53,11 @@ static void job_run(HelperJob *job) {
         /* What was begun only takes space. */
         if (job->status != OK && disk_remove(job->path) != OK)
             LOG_DEBUG("unfinished segment not removed", "path=%s", job->path);
+        refresh_free_bytes(job->log, job->spare.bytes);
         break;
     case JOB_REMOVE:
         job->status = remove_file(job->log, job->path);
-        if (log_is_tight(job->log)) /* or the store would seem full until that space shows */
-            disk_await_freed_space(job->log->log_dir);
+        refresh_free_bytes(job->log, 0);
         break;
     case JOB_WIPE:
         job->status = log_wipe_file(job->log, job->path, job->spare.bytes);

@@ -54,7 +54,7 @@ void log_prepare_overwrites(Log *log) {
         return;
     log->may_have_copying_files = true;
     if (remove_copying_spares(log))
-        disk_await_freed_space(log->log_dir);
+        disk_refresh_free_bytes(log->log_dir);
     replace_if_copying(log, "SUPER.a");
     replace_if_copying(log, "SUPER.b");
 }

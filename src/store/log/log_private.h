@@ -133,6 +133,7 @@ struct Log {
     Mailbox *box;
     Thread *thread;
     Mailbox *helper_box;
+    uint64_t unrefreshed_bytes; /* the helper's: of spares made since disk_refresh_free_bytes */
     Thread *helper;
     bool is_stopping, is_helper_stopping;
     uint64_t space_checked_ns, contended_until_ns;
