@@ -33,7 +33,7 @@ struct Checkpointer {
     uint64_t log_bytes;             /* of log between two checkpoints */
     uint64_t records_last, records; /* in the log before those heads; 0 after a start */
     LogPosition considered;         /* the log's head at the last checkpointer_consider */
-    uint64_t state_bytes;
+    uint64_t state_bytes, owed_bytes;
     uint64_t failures;
     bool is_due;
     unsigned requested; /* checkpoints that shall follow at once */
@@ -69,6 +69,7 @@ typedef struct Saving {
     Buf replicas; /* their notes (replica_save) */
     LogPosition retained;
     uint64_t merge_bytes; /* the largest of a group */
+    uint64_t owed_bytes;  /* of all groups */
     GroupFreeze freeze;
     uint32_t frozen; /* the group that is saved meanwhile */
     bool is_freezing, has_failed;
@@ -361,12 +362,18 @@ static void save_replica(Saving *saving, const JournalGroup *group, State *state
     replica_save(group->replica, state->index, &saving->replicas);
 }
 
+static void note_merge(Saving *saving, const JournalGroup *group) {
+    if (group->merge_bytes > saving->merge_bytes)
+        saving->merge_bytes = group->merge_bytes;
+}
+
 /* Takes bytes. */
 static void add_state(Saving *saving, const JournalGroup *group, uint64_t index, Buf *bytes) {
     State state = {.group = group->id, .index = index, .bytes = *bytes};
     *bytes = (Buf){0};
     index_dir_note_needs(&saving->checkpointer->index_files, group, buf_slice(&state.bytes));
     save_replica(saving, group, &state);
+    note_merge(saving, group);
     vec_push(&saving->states, state);
     saving->bytes += state.bytes.len;
     saving->awaits_catalog_mail = group->id == 0;
@@ -378,6 +385,16 @@ static void save_now(Saving *saving, JournalGroup *group) {
     group->ops->save(group, &bytes);
     store_memory_note_state(saving->checkpointer->store->memory, bytes.len);
     add_state(saving, group, index, &bytes);
+}
+
+static void save_instead(Saving *saving, JournalGroup *group, const GroupFreeze *freeze) {
+    saving->owed_bytes += freeze->owed_bytes;
+    save_now(saving, group);
+}
+
+static void note_failure(Saving *saving, const JournalGroup *group) {
+    saving->has_failed = true;
+    note_merge(saving, group);
 }
 
 /* The group has applied only a part of an entry, or not all entries before the floor. */
@@ -406,9 +423,9 @@ static void on_frozen(GroupFreeze *freeze) {
              (must_wait(saving, group) || kept_state_is_needed(group)))
         step_back(saving, before);
     else if (is_there && freeze->status == ERR_AGAIN)
-        save_now(saving, group);
+        save_instead(saving, group, freeze);
     else if (is_there)
-        saving->has_failed = true;
+        note_failure(saving, group);
     saving->is_full |= freeze->status == ERR_FULL;
     buf_done(&freeze->state);
     saving->is_freezing = false;
@@ -464,8 +481,6 @@ static void save_some(Task *task) {
         }
         list_remove(&saving->marker);
         list_push_front(next, &saving->marker);
-        if (group->merge_bytes > saving->merge_bytes)
-            saving->merge_bytes = group->merge_bytes;
         if (group->is_memory)
             continue;
         if (kept_state_is_needed(group)) {
@@ -515,7 +530,10 @@ static void on_saved(Worker *here, Mail *mail) {
     }
     checkpointer->retained = saving->retained;
     checkpointer->state_bytes = saving->bytes;
-    store_space_note_checkpoint(checkpointer->store->space, saving->bytes, saving->merge_bytes);
+    if (!saving->has_failed)
+        checkpointer->owed_bytes = saving->owed_bytes;
+    store_space_note_checkpoint(checkpointer->store->space, saving->bytes, saving->merge_bytes,
+                                checkpointer->owed_bytes);
     State traces = {.group = CHECKPOINT_TRACES};
     log_traces_save(checkpointer->store->log, &traces.bytes);
     if (traces.bytes.len)

@@ -40,6 +40,7 @@ struct GroupFreeze {
     uint64_t index;                    /* out: of the state */
     Buf state;                         /* out; to be freed by done */
     Status status;                     /* out: ERR_AGAIN: ask the group anew; ERR_CLOSED: it left */
+    uint64_t owed_bytes;               /* out: the size of a file that it has put off for room */
     void (*done)(GroupFreeze *freeze); /* on home; takes freeze */
 };
 

@@ -64,8 +64,8 @@ SpaceBudget space_budget(const SpaceFacts *facts) {
     budget.reserve = step + cleaning; /* the index of a step of log is hardly larger than that */
     budget.move = budget.reserve + step / 2;
     budget.follow = budget.reserve + step;
-    budget.publish = budget.reserve + 2 * step;
-    budget.wanted = budget.publish + working + facts->merge_bytes;
+    budget.publish = budget.reserve + 2 * step + facts->owed_bytes;
+    budget.wanted = budget.publish + working + minus_or_zero(facts->merge_bytes, facts->owed_bytes);
     budget.tight = budget.wanted + most(working, 2 * step);
 
     budget.retained =

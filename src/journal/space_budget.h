@@ -15,6 +15,7 @@ typedef struct SpaceFacts {
     uint64_t largest_segment;  /* in the log; it may stem from a larger volume or an old release */
     uint64_t checkpoint_bytes; /* of a checkpoint's file, and what merges have yet to write */
     uint64_t merge_bytes;      /* of the largest merge of index files that did not fit */
+    uint64_t owed_bytes;       /* of index files that were put off, and must be written some day */
 } SpaceFacts;
 
 typedef struct SpaceBudget {

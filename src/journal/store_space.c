@@ -26,7 +26,7 @@ struct StoreSpace {
     uint64_t waiting_ns, halved_ns; /* since when publishers wait, or 0; see HEADROOM_WAIT_MS */
 
     /* all[0] writes these, and any thread reads them. */
-    AtomicCount live, largest_segment, checkpoint_bytes, merge_bytes, round_bytes;
+    AtomicCount live, largest_segment, checkpoint_bytes, merge_bytes, owed_bytes, round_bytes;
     AtomicCount unclaimed_capacity; /* before the merges of this checkpoint began */
     /* Publishers wait so far above the level `publish`. It approaches the level `wanted` by half of
      * what cleaning gains, so that they never wait for all of that at once. */
@@ -74,7 +74,8 @@ SpaceBudget store_space_budget(const StoreSpace *space) {
                               .largest_segment = atomic_count_get(&space->largest_segment),
                               .checkpoint_bytes =
                                   atomic_count_get(&space->checkpoint_bytes) + open_claim(space),
-                              .merge_bytes = atomic_count_get(&space->merge_bytes)};
+                              .merge_bytes = atomic_count_get(&space->merge_bytes),
+                              .owed_bytes = atomic_count_get(&space->owed_bytes)};
     return space_budget(&facts);
 }
 
@@ -83,6 +84,7 @@ IndexRoom journal_index_room(const Journal *journal) {
     const SpaceBudget budget = store_space_budget(space);
     const uint64_t kept = budget.reserve + atomic_count_get(&space->round_bytes);
     return (IndexRoom){.bytes = minus_or_zero(log_room(space->store->log), kept),
+                       .bytes_max = minus_or_zero(log_room(space->store->log), budget.step),
                        .free_min = budget.merge_free,
                        .claimed = &space->claimed};
 }
@@ -136,6 +138,15 @@ bool store_space_delays(const StoreSpace *space) {
         return atomic_count_get(&space->is_reclaiming) && room_for_publishes(log) < budget.follow;
     return awaits_spares(log, &budget) ||
            room_for_publishes(log) < budget.publish + atomic_count_get(&space->headroom);
+}
+
+bool store_space_fits_merge(const StoreSpace *space) {
+    const Log *log = space->store->log;
+    const SpaceBudget budget = store_space_budget(space);
+    const uint64_t bytes = atomic_count_get(&space->merge_bytes);
+    const uint64_t free_bytes = minus_or_zero(log_capacity(log), log_file_bytes(log));
+    return atomic_count_get(&space->owed_bytes) && log_room(log) >= budget.reserve + bytes &&
+           free_bytes >= budget.merge_free + bytes;
 }
 
 bool store_space_is_low(const StoreSpace *space) {
@@ -218,9 +229,11 @@ void store_space_note_segments(StoreSpace *space, uint64_t live, uint64_t larges
     store_space_plan(space);
 }
 
-void store_space_note_checkpoint(StoreSpace *space, uint64_t bytes, uint64_t merge_bytes) {
+void store_space_note_checkpoint(StoreSpace *space, uint64_t bytes, uint64_t merge_bytes,
+                                 uint64_t owed_bytes) {
     atomic_count_set(&space->checkpoint_bytes, bytes);
     atomic_count_set(&space->merge_bytes, merge_bytes);
+    atomic_count_set(&space->owed_bytes, owed_bytes);
     store_space_plan(space);
 }
 

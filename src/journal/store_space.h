@@ -39,7 +39,8 @@ void store_space_plan(StoreSpace *space);
 void store_space_consider(StoreSpace *space);
 /* On all[0]: the facts of the budget. */
 void store_space_note_segments(StoreSpace *space, uint64_t live, uint64_t largest);
-void store_space_note_checkpoint(StoreSpace *space, uint64_t bytes, uint64_t merge_bytes);
+void store_space_note_checkpoint(StoreSpace *space, uint64_t bytes, uint64_t merge_bytes,
+                                 uint64_t owed_bytes);
 /* On all[0]. At the end, its merges have written what they claimed. */
 void store_space_begin_checkpoint(StoreSpace *space);
 void store_space_end_checkpoint(StoreSpace *space, Status status);
@@ -58,7 +59,9 @@ bool store_space_is_unwatched(const StoreSpace *space);
 bool store_space_is_full(const StoreSpace *space);
 /* Publishes wait for the cleaner or a checkpoint. In a full store that concerns delete markers. */
 bool store_space_delays(const StoreSpace *space);
-/* One of the two. */
+/* An index file was put off, and the next checkpoint would have room for its merge. */
+bool store_space_fits_merge(const StoreSpace *space);
+/* Publishes are refused, or wait. */
 bool store_space_is_low(const StoreSpace *space);
 /* is_small: as in journal_append. */
 bool store_space_admits(const StoreSpace *space, const Record *draft, bool is_small);

@@ -44,7 +44,7 @@ def publishers_leave_the_room_that_the_next_index_files_need(context):
 
 
 class LongKeys:
-    """A stream whose index is about as large as its log. Message number n has the sequence n."""
+    """A stream whose index is about as large as its log."""
 
     def __init__(self, server):
         self.server = server
@@ -63,17 +63,20 @@ class LongKeys:
         before = self.state()["last_seq"]
         with self.wire() as wire:
             for _ in range(1000):
-                for _ in range(499):
-                    wire.pub(f"s.{os.urandom(200).hex()}", b"v")
-                answer = json.loads(wire.request(f"s.{os.urandom(200).hex()}", b"v").data)
+                subjects = (
+                    f"s.{'old' if at % 5 < 3 else 'new'}.{os.urandom(200).hex()}"
+                    for at in range(499)
+                )
+                wire.send("".join(f"PUB {subject} 1\r\nv\r\n" for subject in subjects))
+                answer = json.loads(wire.request(f"s.new.{os.urandom(200).hex()}", b"v").data)
                 if "error" in answer:
                     assert answer["error"]["err_code"] == OUT_OF_SPACE, answer
                     return self.state()["last_seq"] - before
         raise AssertionError("more is stored than the volume holds")
 
-    def purge_below(self, seq):
+    def purge(self, **request):
         with self.wire() as wire:
-            assert wire.api("STREAM.PURGE.S", {"seq": seq})["success"]
+            assert wire.api("STREAM.PURGE.S", request)["success"]
 
 
 def a_purge_of_small_keys_on_a_full_volume_frees_their_index(context):
@@ -87,13 +90,13 @@ def a_purge_of_small_keys_on_a_full_volume_frees_their_index(context):
             return server.get("/jsz")["hw_store"]
 
         full = store()
-        stream.purge_below(count * 3 // 10)
+        stream.purge(seq=count * 3 // 10)
         until(lambda: store()["log_bytes"] < full["log_bytes"] * 0.8, store)
         state = stream.state()
         server.kill()
         server.start()
         assert stream.state() == state
-        stream.purge_below(count * 6 // 10)
+        stream.purge(seq=count * 6 // 10)
         until(lambda: 0 < store()["index_bytes"] < full["index_bytes"] / 2, store)
         server.until_at_rest()
         assert "index file not written" not in server.log_text()
@@ -102,7 +105,24 @@ def a_purge_of_small_keys_on_a_full_volume_frees_their_index(context):
         assert state["num_subjects"] == state["last_seq"] - state["first_seq"] + 1
 
 
+def publishers_that_keep_trying_leave_the_room_for_the_merge_after_a_purge(context):
+    """The purged keys lie between the others, so the log frees their room slowly."""
+    server = context.server("max_file_store: 10GB\n")
+    with contextlib.closing(server), volume(f"{server.dir}/store", 160 * MIB):
+        stream = LongKeys(server.start())
+        count = stream.fill()
+
+        def is_refilled():
+            stream.fill()
+            return stream.state()["messages"] > count * 9 // 10
+
+        stream.purge(filter="s.old.>")
+        until(is_refilled, lambda: server.get("/jsz")["hw_store"])
+        assert "not written" not in server.log_text()
+
+
 TESTS = (
     publishers_leave_the_room_that_the_next_index_files_need,
     a_purge_of_small_keys_on_a_full_volume_frees_their_index,
+    publishers_that_keep_trying_leave_the_room_for_the_merge_after_a_purge,
 )

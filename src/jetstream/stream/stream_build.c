@@ -293,6 +293,7 @@ static void on_written(Worker *here, OffloadJob *job) {
         return;
     }
     stream->group.merge_bytes = build->is_void ? 0 : build->merge_bytes;
+    build->freeze->owed_bytes = build->is_void ? 0 : build->owed_bytes;
     if (build->status == OK) {
         stream_state_add_layout(&build->freeze->state, build->next->stack);
     } else if (build->status != ERR_AGAIN) {

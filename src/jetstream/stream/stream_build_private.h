@@ -20,7 +20,8 @@ struct StreamBuild {
     Task task;
     IndexFolder folder;
     uint64_t generation, merge_from, full_count, merge_bytes, memory_bytes; /* as in IndexInput */
-    bool may_wait;                                                          /* likewise */
+    uint64_t owed_bytes;                                                    /* likewise */
+    bool may_wait;           /* for the room of a merge */
     struct DiskShare *share; /* NULL: it is not written on an offload thread */
     const struct AtomicCount *is_hurried;
     const Cipher *cipher;

@@ -81,7 +81,7 @@ void stream_build_write(OffloadJob *job) {
                               .room = build->room.claimed ? &build->room : NULL,
                               .out_merge_bytes = &build->merge_bytes,
                               .memory_bytes = build->memory_bytes,
-                              .may_wait = build->may_wait,
+                              .out_owed_bytes = build->may_wait ? &build->owed_bytes : NULL,
                               .cookie = build,
                               .name_count = (uint32_t)build->names.len,
                               .text = text_of_name,

@@ -514,6 +514,8 @@ static bool decide(Cleaner *cleaner) {
             take_next_step(cleaner);
         return true;
     }
+    if (store_space_fits_merge(cleaner->store->space))
+        return ask_for_checkpoint(cleaner);
     if (store_space_is_low(cleaner->store->space)) /* the last checkpoints may have failed */
         return (cleaner_awaits_checkpoints(cleaner, &seen, true) && ask_for_checkpoint(cleaner)) ||
                (cleaner->idle_looks >= CLEAN_IDLE_LOOKS && trim(cleaner));

@@ -14,6 +14,8 @@
 enum { PATCH_WEIGHT = 32 };
 /* Of the room: what entries for removed subjects may take while a merge waits for it. */
 enum { LOSS_SHARE = 4 };
+/* Of those entries: what the new messages may take meanwhile, which each checkpoint repeats. */
+enum { NEW_SHARE = 8 };
 /* The memory of a merge, about: for each name of the input; for each subject in the new hash; for
  * each entry of the merged files; for all that a subject takes if there is only one pass. */
 enum { NAME_MEMORY = 64, HASH_MEMORY = 8, ENTRY_MEMORY = 4, ONE_PASS_MEMORY = 24 };
@@ -116,8 +118,7 @@ static uint64_t estimate_replacements(const IndexFile *file, uint64_t bytes) {
     return subjects > messages ? bytes / (subjects + messages) * (subjects - messages) : 0;
 }
 
-/* While the file stays, the new one has an entry for each of its subjects that has lost messages.
- */
+/* If the file stays, the new one has an entry for each of its subjects that has lost messages. */
 static uint64_t estimate_losses(const IndexInput *in, size_t level) {
     const IndexFile *file = in->base->levels[level].file;
     const IndexPatch part = part_of(in->base, &in->changes, level);
@@ -170,11 +171,12 @@ static bool is_full(const IndexInput *in, const IndexFile *file) {
 }
 
 typedef struct Choice {
-    size_t kept;            /* so many files stay */
-    uint64_t claimed_bytes; /* of the new file, if it fits and has more than the new messages */
-    uint64_t loss_bytes;    /* estimate_losses of the files that stay */
-    uint64_t other_bytes;   /* of the changes that are not removals */
-    uint64_t unfit_bytes;   /* of a merge that is due and does not fit, or 0 */
+    size_t kept;             /* so many files stay */
+    uint64_t claimed_bytes;  /* of the new file, if it fits and has more than the new messages */
+    uint64_t loss_bytes;     /* estimate_losses of the files that stay */
+    uint64_t new_bytes;      /* estimate_new */
+    uint64_t unmerged_bytes; /* of the new file if all others stay */
+    uint64_t unfit_bytes;    /* of a merge that is due and does not fit, or 0 */
 } Choice;
 
 /* A file weighs as much as it has messages and subjects. It is merged, with all later ones, when
@@ -191,8 +193,8 @@ static Choice choose(const IndexInput *in, const IndexPatch *patch, uint64_t roo
         losses[l + 1] = losses[l] + estimate_losses(in, l);
     Choice choice = {.kept = base->len < INDEX_FILES_MAX ? base->len : INDEX_FILES_MAX - 1,
                      .claimed_bytes = losses[base->len] <= room ? losses[base->len] : 0,
-                     .other_bytes = merged_bytes + (in->changes.edits.len + in->changes.moves.len) *
-                                                       INDEX_ENTRY_BYTES};
+                     .new_bytes = merged_bytes,
+                     .unmerged_bytes = merged_bytes + losses[base->len]};
     for (size_t l = base->len; l-- > 0;) {
         const IndexFile *file = base->levels[l].file;
         const IndexPatch part = part_of(base, patch, l);
@@ -227,20 +229,23 @@ static Choice choose(const IndexInput *in, const IndexPatch *patch, uint64_t roo
 
 /* Entries for removed subjects would be most of the file, and take much of the room that a merge
  * lacks, which would drop them. In a checkpoint a removal takes a byte. */
-static bool is_better_to_wait(const Choice *choice, uint64_t room) {
-    return choice->unfit_bytes && choice->loss_bytes > room / LOSS_SHARE &&
-           choice->loss_bytes > choice->other_bytes;
+static bool is_better_to_wait(const IndexInput *in, const Choice *choice, uint64_t room) {
+    const uint64_t loss = choice->loss_bytes, added = choice->new_bytes;
+    return choice->unfit_bytes && loss > room / LOSS_SHARE &&
+           added < (loss + added > in->room->bytes_max ? loss : loss / NEW_SHARE);
 }
 
 static Status plan(const IndexInput *in, IndexLayout *layout, size_t *out_kept) {
     IndexPatch whole = make_patch(in);
     const uint64_t room = room_for_merge(in);
     const Choice choice = choose(in, &whole, room);
-    const bool waits = in->may_wait && is_better_to_wait(&choice, room);
+    const bool waits = in->out_owed_bytes && is_better_to_wait(in, &choice, room);
 
     if (in->out_merge_bytes)
         *in->out_merge_bytes = choice.unfit_bytes;
-    if (!waits) {
+    if (waits) {
+        *in->out_owed_bytes = least_nonzero(choice.unfit_bytes, choice.unmerged_bytes);
+    } else {
         const IndexPatch part = index_patch_range(
             &whole, 0, index_stack_end(in->base, choice.kept) / INDEX_FILE_PAGE_SLOTS);
         if (in->room)

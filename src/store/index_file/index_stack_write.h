@@ -19,6 +19,7 @@ typedef struct IndexFileFill {
 /* A merge that does not fit is put off, unless merge_from demands it. */
 typedef struct IndexRoom {
     uint64_t bytes;              /* that it may take */
+    uint64_t bytes_max;          /* with the reserve, which a file without a merge may take */
     uint64_t free_min;           /* that it must leave on the volume */
     struct AtomicCount *claimed; /* gets its size before it begins, so that nobody takes that */
 } IndexRoom;
@@ -38,7 +39,9 @@ typedef struct IndexInput {
     const IndexRoom *room;     /* NULL: every merge fits */
     uint64_t *out_merge_bytes; /* NULL, or gets the size of a due merge that does not fit, or 0 */
     uint64_t memory_bytes;     /* that it may take; 0 = any. A merge that needs more is put off */
-    bool may_wait; /* for the room of a merge: the changes can be saved without a file */
+    /* Not NULL: the changes can be saved without a file, to wait for the room of that merge. It
+     * then gets the size of the file with that merge or without any, whichever is smaller. */
+    uint64_t *out_owed_bytes;
 
     /* The source of all that is new; called on the writing thread. It has a name, counted from 0,
      * for each subject that has got or lost messages since base and still has some. */
@@ -58,5 +61,5 @@ typedef struct IndexInput {
 /* Writes the file (by way of a temporary name), syncs it and its directory, and opens it.
  * ERR_CORRUPT: a file that is to be merged is damaged; nothing is written, so that damage never
  * gets a good checksum. ERR_MEMORY: a merge that cannot be put off needs more than memory_bytes.
- * ERR_AGAIN, only with may_wait: nothing is written. Blocking, offload. */
+ * ERR_AGAIN, only with out_owed_bytes: it waits, and nothing is written. Blocking, offload. */
 MUST_CHECK Status index_stack_write(const IndexInput *input, IndexStack **out_stack);
