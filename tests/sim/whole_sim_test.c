@@ -41,10 +41,19 @@ static void a_recovered_log_accepts_publishes_at_once(void **state) {
         fail_msg("%s", problem);
 }
 
+/* In this seed, the block of a message that is due leaves the cache after each turn. */
+static void a_message_expires_although_its_index_block_is_evicted(void **state) {
+    (void)state;
+    char problem[512] = "";
+    if (!whole_seed(15719, false, problem, sizeof problem))
+        fail_msg("%s", problem);
+}
+
 int main(int argc, char **argv) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(streams_are_what_was_acknowledged),
         cmocka_unit_test(a_recovered_log_accepts_publishes_at_once),
+        cmocka_unit_test(a_message_expires_although_its_index_block_is_evicted),
     };
     seeds_read(argc, argv, SEEDS);
     whole.is_careful = argc > 3;

@@ -301,15 +301,19 @@ static void on_timer(Timer *timer) {
     StreamParts *parts = CONTAINER_OF(timer, StreamParts, expiry.timer);
     Stream *stream = parts->stream;
     int64_t now_ns = stream_clock(stream);
+    /* Also if a block was missing when the timer was set. It may never stay in the cache so long.
+     */
+    const bool may_be_due = parts->expiry.due_ns <= now_ns;
 
     parts->expiry.due_ns = INT64_MAX;
-    if (stream_index_is_lost(stream) || !expiry_has_blocks(stream, now_ns, 0)) {
-        stream_expiry_arm(stream);
+    if (stream_index_is_lost(stream))
         return;
-    }
     /* An entry can wait for the disk. */
-    if (stream_expires_by_entry(stream) ||
-        !expiry_has_blocks(stream, now_ns, STREAM_EXPIRE_PER_TICK)) {
+    if (!expiry_has_blocks(stream, now_ns, 0)) {
+        if (!parts->expiry.is_in_flight && may_be_due)
+            propose_expire(stream, now_ns);
+    } else if (stream_expires_by_entry(stream) ||
+               !expiry_has_blocks(stream, now_ns, STREAM_EXPIRE_PER_TICK)) {
         if (!parts->expiry.is_in_flight && stream_first_due(stream) <= now_ns)
             propose_expire(stream, now_ns);
     } else if (!stream->is_searched || stream_first_due(stream) < now_ns - SEARCH_HOLDS_NS_MAX) {
