@@ -1,5 +1,6 @@
 /* What the end of a seed looks at: a bit that flips, and whether room comes back. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "clock_sim.h"
@@ -113,14 +114,27 @@ void damage_flip(void) {
 
 /* ---- room ---- */
 
-static unsigned count_segments(void) {
-    unsigned n = 0;
-    for (size_t i = 0; disk_sim_name(i); i++)
-        n += strstr(disk_sim_name(i), "/log/") && !strstr(disk_sim_name(i), "spare");
-    return n;
+typedef struct Segments {
+    uint64_t oldest, newest, bytes;
+} Segments;
+
+static Segments list_segments(void) {
+    Segments all = {.oldest = UINT64_MAX};
+    for (size_t i = 0; disk_sim_name(i); i++) {
+        const char *name = strstr(disk_sim_name(i), "/log/");
+        uint64_t bytes;
+        if (!name || strstr(name, "spare"))
+            continue;
+        const uint64_t number = strtoull(name + strlen("/log/"), NULL, 10);
+        all.oldest = number < all.oldest ? number : all.oldest;
+        all.newest = number > all.newest ? number : all.newest;
+        all.bytes += disk_sim_bytes(disk_sim_name(i), &bytes) ? bytes : 0;
+    }
+    return all;
 }
 
-/* With nothing kept, a few checkpoints later only the segments of the last two are there. */
+/* With nothing kept, a few checkpoints later only the segments of the last two are there. Their
+ * number says nothing, as spares that were cut have a block or two. */
 void damage_check_room(void) {
     op_begin();
     for (unsigned s = LEDGER_STREAMS; s-- > 0;)
@@ -131,14 +145,16 @@ void damage_check_room(void) {
         seed_fail("A is not made again");
     uint64_t blocks =
         ROUNDS * (whole.options.checkpoint_bytes + whole.options.segment_bytes) / 4096;
+    const uint64_t first_head = list_segments().newest;
     for (uint64_t i = 0; i < blocks; i++) {
         if (sim_ask("A.a", "", "x") == NULL)
             seed_fail("nothing is stored any more");
         else
             sim_run(); /* each checkpoint in its time */
     }
-    uint64_t most = SEGMENTS_MAX + 3 * whole.options.checkpoint_bytes / whole.options.segment_bytes;
-    seed_tell("%u segments, at most %llu\n", count_segments(), (unsigned long long)most);
-    if (count_segments() > most)
-        seed_fail("%u segments are kept, though nothing is in them", count_segments());
+    const Segments left = list_segments();
+    if (left.oldest <= first_head || left.bytes > SEGMENTS_MAX * whole.options.segment_bytes +
+                                                      3 * whole.options.checkpoint_bytes)
+        seed_fail("%llu bytes of segments are kept from %llu on, though nothing is in them",
+                  (unsigned long long)left.bytes, (unsigned long long)left.oldest);
 }
