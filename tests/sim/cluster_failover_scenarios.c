@@ -234,6 +234,26 @@ static void watcher_that_is_ahead_misses_no_new_message(void) {
     finish_with_the_east();
 }
 
+/* It has seen the new 6 in the west, and resumes in the south, which knows only of the failover. */
+static void watcher_on_a_replica_that_is_behind_gets_nothing_twice(void) {
+    lay_out("eewws");
+    book = create(BOOK_LOG, "west,south");
+    failover_lose(EAST);
+    world.deaf_replica = replica_on(IN_SOUTH);
+    (void)force();
+    publish_within(IN_WEST, book, FAILOVER_MS);
+    world_run(1000);
+    regions_cut(WEST, SOUTH);
+    world_run(SILENCE_MS);
+    world.deaf_replica = 0;
+    watchers_add(IN_SOUTH, book)->stream_seq = 6;
+    world_run(SILENCE_MS);
+    fault_heal_all();
+    publish_within(IN_WEST, book, FAILOVER_MS);
+    watchers_audit();
+    finish_with_the_east();
+}
+
 static void split_transactions_are_named(void) {
     const unsigned behind = pick(3); /* or none */
 
@@ -485,6 +505,7 @@ const ClusterScenario cluster_failover_scenarios[] = {
     SCENARIO(newest_replica_wins_in_any_region),
     SCENARIO(offline_replica_that_is_ahead_is_archived),
     SCENARIO(watcher_that_is_ahead_misses_no_new_message),
+    SCENARIO(watcher_on_a_replica_that_is_behind_gets_nothing_twice),
     SCENARIO(split_transactions_are_named),
     SCENARIO(stream_without_replica_never_begins_empty),
     SCENARIO(removed_region_brings_its_streams_back),

@@ -131,6 +131,8 @@ void mutant_replica_receive(Journal *journal, uint32_t group, const ConsensusMes
     if (group && group == world.unfilled_group && receiver && receiver->group->index_applied == 0 &&
         message->type != CONSENSUS_HEARTBEAT)
         return;
+    if (group && message->to == world.deaf_replica)
+        return;
     if (group && message->to == world.garbled_replica && message->count)
         records = garble(journal, records);
     real_replica_receive(journal, group, message, records);

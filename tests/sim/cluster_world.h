@@ -55,6 +55,7 @@ typedef struct World {
     bool has_large_payloads;  /* and segments that hold them */
     bool repeats_payloads;    /* some publishes have the payload of an earlier one */
     uint64_t garbled_replica; /* gets another payload in its next publish, with a good checksum */
+    uint64_t deaf_replica;    /* gets no messages of its stream */
     bool has_garbled;
     bool reads_older_witness;         /* starts find WITNESS as release 0.4 would have left it */
     uint64_t clocks_unheard_until_ms; /* till then no server gets the reading of another's clock */
