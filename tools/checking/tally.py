@@ -20,7 +20,7 @@ SUMMARY_LINES = 58  # a log that is cut to its last 60 lines has the whole summa
 # The skips that --all accepts, as patterns of "step: test: reason".
 ALLOWED_SKIPS = (
     # It is about a build without Rust.
-    r"cluster: without the engine .*: it was built with the engine",
+    r"(promise-)?cluster: without the engine .*: it was built with the engine",
     # These suites are not part of the repository.
     r"(quick|suites|outside): \w+: not beside this checkout",
     # Not every kernel has it.
