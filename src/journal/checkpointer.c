@@ -322,7 +322,7 @@ static void begin(Checkpointer *checkpointer) {
     store_space_begin_checkpoint(store->space);
     checkpointer->records = log_records(store->log);
     checkpointer->floor = checkpointer->begun = log_head(store->log);
-    if (store->keeps_floor)
+    if (store->keeps_floor || witness_has_unsaved_misses(store->witness))
         checkpointer->floor = store->recovered_floor;
     vec_clear(&checkpointer->index_files);
     kept_states_done(&checkpointer->kept);

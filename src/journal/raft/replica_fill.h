@@ -185,6 +185,8 @@ bool witness_is_catalog_damaged(const Witness *witness);
 bool witness_has_lost_power(const Witness *witness);
 /* How often this run has met a server that had lost blocks, and has voted before it knew that. */
 uint64_t witness_blind_voters(const Witness *witness);
+/* Only the log says whom this start has missed, so the next start has to read that far back. */
+bool witness_has_unsaved_misses(const Witness *witness);
 /* The server of that member is one of those. */
 bool witness_is_blind_voter(Witness *witness, uint64_t member);
 /* The note for JournalFills.heard, which it borrows. */

@@ -86,10 +86,14 @@ void witness_log_soon(Journal *journal, const PeerBlock *peer) {
         vec_push(heard, *peer);
 }
 
+bool witness_has_unsaved_misses(const Witness *witness) {
+    return atomic_count_observe(&witness->has_unsaved_misses);
+}
+
 void witness_log_misses(Journal *journal) {
     Witness *witness = journal->store->witness;
 
-    if (!atomic_count_observe(&witness->has_unsaved_misses))
+    if (!witness_has_unsaved_misses(witness))
         return;
     lock_take(&witness->lock);
     for (size_t i = 0; i < witness->peers.len; i++)
@@ -149,7 +153,10 @@ static void write_file(OffloadJob *job) {
 
 static void on_written(Worker *here, OffloadJob *job) {
     (void)here;
-    CONTAINER_OF(job, Witness, job)->is_saving = false;
+    Witness *witness = CONTAINER_OF(job, Witness, job);
+    witness->is_saving = false;
+    if (witness->status == OK)
+        atomic_count_publish(&witness->has_unsaved_misses, false);
 }
 
 void witness_save(Witness *witness, Journal *journal) {
@@ -159,6 +166,7 @@ void witness_save(Witness *witness, Journal *journal) {
         return;
     if (!witness->store->offload) { /* in tests */
         write_file(&witness->job);
+        on_written(journal->home, &witness->job);
         return;
     }
     witness->is_saving = true;
