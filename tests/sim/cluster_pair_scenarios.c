@@ -37,19 +37,24 @@ static void publish_bytes(Book *to, uint64_t bytes) {
     }
 }
 
-/* Something else fills the disk, when the log has just begun a segment. */
+static void fill_disk(unsigned n) {
+    machine_enter(n);
+    disk_sim_set_capacity(disk_sim_used());
+    world_run(FAILOVER_MS);
+}
+
+/* Something else fills the disk, when the log has just begun a segment. The store counts as full
+ * only when a checkpoint has failed. */
 static void take_free_space(unsigned n) {
     while (!leads_catalog(a)) { /* an election would take much of so small a segment */
         (void)client_wait(client_step_down(a, NULL));
         world_run(FAILOVER_MS);
     }
     const Log *log = world.servers[n].store->log;
-    for (world_run(ELECTIONS_MS); log_file_bytes(log) - log_bytes_used(log) < 4 * LARGE_BYTES;
+    for (world_run(ELECTIONS_MS); log_file_bytes(log) - log_bytes_used(log) < 7 * LARGE_BYTES;
          world_run(ELECTIONS_MS)) /* the cleaner comes to rest */
         publish(a, book, 2);
-    machine_enter(n);
-    disk_sim_set_capacity(disk_sim_used());
-    world_run(FAILOVER_MS);
+    fill_disk(n);
 }
 
 /* Nobody enlarges the disk. */
@@ -98,7 +103,7 @@ static void follower_uses_the_last_room(void) {
 static void both_followers_are_full(void) {
     begin(3);
     take_free_space(b);
-    take_free_space(c);
+    fill_disk(c); /* its log has the same entries */
     must(client_publish(a, book), "a publish for which a follower has room");
     while (client_wait(client_publish(a, book)))
         continue;
