@@ -79,6 +79,14 @@ static ApiError check_form(ApiCall *call, CreateForm form, const ConsumerRequest
     return error;
 }
 
+/* Without a leader, this replica cannot tell whether the client has seen lost writes or new ones.
+ */
+static bool resumes_in_doubt(const Stream *stream, const ConsumerConfig *config,
+                             const ApiCall *call) {
+    return call->stage != API_FOR_HOST && config->opt_start_seq > stream_next_seq(stream) &&
+           stream_has_missed_rollback(stream) && !hosting_find(stream, config->name);
+}
+
 static void create(ApiCall *call, CreateForm form) {
     ConsumerRequest request;
     ApiError error =
@@ -104,7 +112,8 @@ static void create(ApiCall *call, CreateForm form) {
         return;
     }
     if (stream->group.replica && !stream->is_started) {
-        if (!hosting_create(stream, &request, call)) {
+        if (resumes_in_doubt(stream, request.config, call) ||
+            !hosting_create(stream, &request, call)) {
             consumer_config_free(request.config);
             host_route_to_leader(call);
         }

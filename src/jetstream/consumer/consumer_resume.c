@@ -2,7 +2,6 @@
 
 #include "io/clock.h"
 #include "jetstream/consumer/hosting_private.h"
-#include "jetstream/lifecycle/stream_assignment.h"
 #include "journal/raft/replica.h"
 #include "proto/bucket.h"
 
@@ -21,12 +20,6 @@ bool consumer_starts_beyond_dense_end(const Stream *stream, uint64_t start, int6
     return jump && jump->to == jump->from && start > stream_next_seq(stream) &&
            created_ns - RESUME_NS_MAX <= jump->time_ns && !stream->config->has_mirror &&
            (!stream->group.replica || journal_leader(&stream->group));
-}
-
-bool consumer_starts_beyond_rescue(const Stream *stream, uint64_t start) {
-    const int64_t rescue_ns = stream->assigned ? stream->assigned->assignment.rescue_ns : 0;
-    return rescue_ns && start > stream_next_seq(stream) &&
-           !jumps_have_event(&stream->jumps, rescue_ns);
 }
 
 void consumer_resume_after_jump(Consumer *consumer) {

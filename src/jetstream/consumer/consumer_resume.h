@@ -8,9 +8,6 @@
 /* Whether such a consumer is taken for one that has seen lost writes. The leader first has to apply
  * all that is committed, as the client may have that from a follower. */
 bool consumer_starts_beyond_dense_end(const Stream *stream, uint64_t start, int64_t created_ns);
-/* The stream was rescued, and this replica has yet to hear how it went on. So it cannot tell
- * whether such a consumer has seen lost writes or new ones. */
-bool consumer_starts_beyond_rescue(const Stream *stream, uint64_t start);
 /* For a new consumer, before it starts. */
 void consumer_resume_after_jump(Consumer *consumer);
 /* For those that came before the stream's newest jump was applied. O(consumers). */

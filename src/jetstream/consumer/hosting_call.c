@@ -3,7 +3,6 @@
  * RemoteRequest.presence. */
 #include "base/bytes.h"
 #include "jetstream/consumer/consumer_owner.h"
-#include "jetstream/consumer/consumer_resume.h"
 #include "jetstream/consumer/consumer_stream.h"
 #include "jetstream/consumer/hosting_private.h"
 #include "journal/raft/replica_status.h"
@@ -144,8 +143,6 @@ bool hosting_create(Stream *stream, ConsumerRequest *request, ApiCall *call) {
         return false;
     }
     if (!existing && (!hosting_is_possible(stream) || (is_stale && config->ack_policy != ACK_NONE)))
-        return false;
-    if (!existing && is_stale && consumer_starts_beyond_rescue(stream, config->opt_start_seq))
         return false;
     hosting_tell_directory(hosting_need(stream), true, is_stale);
     const RemoteServer *origin = is_stale ? jetstream_server(stream->js, call->origin) : NULL;

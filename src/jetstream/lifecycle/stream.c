@@ -146,6 +146,11 @@ static int64_t rolled_back_ns(const Stream *stream) {
     return stream->created_ns < restored_ns && !stream->group.is_memory ? restored_ns : 0;
 }
 
+bool stream_has_missed_rollback(const Stream *stream) {
+    const int64_t event_ns = rolled_back_ns(stream);
+    return event_ns && !jumps_have_event(&stream->jumps, event_ns);
+}
+
 void stream_start(Stream *stream) {
     ASSERT_HOME(&stream->group);
     ASSERT(!stream->is_started);

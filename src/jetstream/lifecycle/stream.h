@@ -71,3 +71,6 @@ void stream_cluster_write_for_consumer(Buf *out, const Stream *stream, size_t re
 void stream_group_name(Buf *out, const Stream *stream);
 void stream_add_group_name(Buf *out, const char *member, const Stream *stream);
 void stream_info_write(Buf *out, Stream *stream, const StreamInfoOptions *options);
+
+/* The stream was restored or rescued, and this replica has yet to hear how it went on. */
+bool stream_has_missed_rollback(const Stream *stream);
