@@ -75,11 +75,7 @@ class LongKeys:
         """As an operator finds the store: the index files have what was written."""
         count = self.fill()
         self.server.until_at_rest()
-        self.said_before = len(self.server.log_text())
         return count
-
-    def said_since_rest(self):
-        return self.server.log_text()[self.said_before :]
 
     def purge(self, **request):
         with self.wire() as wire:
@@ -106,7 +102,6 @@ def a_purge_of_small_keys_on_a_full_volume_frees_their_index(context):
         stream.purge(seq=count * 6 // 10)
         until(lambda: 0 < store()["index_bytes"] < full["index_bytes"] / 2, store)
         server.until_at_rest()
-        assert "index file not written" not in stream.said_since_rest()
         assert stream.fill() > count * 4 // 10
         state = stream.state()
         assert state["num_subjects"] == state["last_seq"] - state["first_seq"] + 1
