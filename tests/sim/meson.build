@@ -1,44 +1,89 @@
 # disk_sim.c stands before the io library and takes the place of its disk.
 sim_inc = include_directories('.')
-log_sim_test = executable('log_sim_test', 'log_sim_test.c', 'mutant_log_commit.c', 'mutants.c', 'disk_sim.c', 'clock_sim.c', 'seeds_sim.c', include_directories: sim_inc, dependencies: [store_dep, cmocka])
+# The files that several programs share are compiled once. A program takes their objects, which come before any library.
+sim_lib = static_library(
+  'sim',
+  'clock_sim.c',
+  'delivery_hear.c',
+  'delivery_model.c',
+  'delivery_ops.c',
+  'delivery_sim.c',
+  'disk_sim.c',
+  'file_damage.c',
+  'heavy_damage.c',
+  'index_sim.c',
+  'jetstream_sim.c',
+  'lead_sim.c',
+  'ledger.c',
+  'life_sim.c',
+  'link_sim.c',
+  'machine_sim.c',
+  'marks_sim.c',
+  'offload_sim.c',
+  'poll_sim.c',
+  'random_sim.c',
+  'seed_sim.c',
+  'seeds_sim.c',
+  'state_sim.c',
+  'timed_look.c',
+  'timed_model.c',
+  'timed_ops.c',
+  'timed_sim.c',
+  'whole_batches.c',
+  'whole_damage.c',
+  'whole_look.c',
+  'whole_ops.c',
+  'whole_sim.c',
+  include_directories: sim_inc,
+  c_args: get_option('b_sanitize') == 'none' ? [] : ['-DSLOWDOWN=10'],
+  dependencies: [jetstream_dep, cmocka],
+)
+disk_objects = sim_lib.extract_objects('disk_sim.c', 'clock_sim.c')
+worker_objects = [disk_objects, sim_lib.extract_objects('poll_sim.c', 'random_sim.c')]
+seeds_object = sim_lib.extract_objects('seeds_sim.c')
+link_object = sim_lib.extract_objects('link_sim.c')
+marks_object = sim_lib.extract_objects('marks_sim.c')
+
+log_sim_test = executable('log_sim_test', 'log_sim_test.c', 'mutant_log_commit.c', 'mutants.c', objects: [disk_objects, seeds_object], include_directories: sim_inc, dependencies: [store_dep, cmocka])
 test('log_sim_test', log_sim_test, suite: 'sim')
-start_sim_test = executable('start_sim_test', 'start_sim_test.c', 'disk_sim.c', 'clock_sim.c', include_directories: sim_inc, dependencies: [store_dep, cmocka])
+start_sim_test = executable('start_sim_test', 'start_sim_test.c', objects: disk_objects, include_directories: sim_inc, dependencies: [store_dep, cmocka])
 test('start_sim_test', start_sim_test, suite: 'sim')
-zeros_sim_test = executable('zeros_sim_test', 'zeros_sim_test.c', 'disk_sim.c', 'clock_sim.c', include_directories: sim_inc, dependencies: [store_dep, cmocka])
+zeros_sim_test = executable('zeros_sim_test', 'zeros_sim_test.c', objects: disk_objects, include_directories: sim_inc, dependencies: [store_dep, cmocka])
 test('zeros_sim_test', zeros_sim_test, suite: 'sim')
 
-replica_sim_test = executable('replica_sim_test', 'replica_sim_test.c', '../rig/consensus_fake.c', 'disk_sim.c', 'clock_sim.c', 'poll_sim.c', 'random_sim.c', 'seeds_sim.c', include_directories: [sim_inc, test_inc], dependencies: [journal_dep, cmocka])
+replica_sim_test = executable('replica_sim_test', 'replica_sim_test.c', '../rig/consensus_fake.c', objects: [worker_objects, seeds_object], include_directories: [sim_inc, test_inc], dependencies: [journal_dep, cmocka])
 test('replica_sim_test', replica_sim_test, suite: 'sim')
-one_replica_sim_test = executable('one_replica_sim_test', 'one_replica_sim_test.c', 'disk_sim.c', 'clock_sim.c', 'poll_sim.c', 'random_sim.c', include_directories: sim_inc, dependencies: [journal_dep, cmocka])
+one_replica_sim_test = executable('one_replica_sim_test', 'one_replica_sim_test.c', objects: worker_objects, include_directories: sim_inc, dependencies: [journal_dep, cmocka])
 test('one_replica_sim_test', one_replica_sim_test, suite: 'sim')
 if has_clusters
-  replica_engine_sim_test = executable('replica_engine_sim_test', 'replica_sim_test.c', '../rig/consensus_real.c', 'disk_sim.c', 'clock_sim.c', 'poll_sim.c', 'random_sim.c', 'seeds_sim.c', include_directories: [sim_inc, test_inc], dependencies: [journal_dep, cmocka])
+  replica_engine_sim_test = executable('replica_engine_sim_test', 'replica_sim_test.c', '../rig/consensus_real.c', objects: [worker_objects, seeds_object], include_directories: [sim_inc, test_inc], dependencies: [journal_dep, cmocka])
   test('replica_engine_sim_test', replica_engine_sim_test, suite: 'sim')
 endif
 
 # clock_sim.c and offload_sim.c take the place of its clock and its threads.
-sim_sources = files('seed_sim.c', 'life_sim.c', 'index_sim.c', 'jetstream_sim.c', 'lead_sim.c', 'disk_sim.c', 'clock_sim.c', 'offload_sim.c', 'poll_sim.c', 'random_sim.c', 'state_sim.c', 'machine_sim.c', 'file_damage.c', 'heavy_damage.c')
+sim_objects = [worker_objects, sim_lib.extract_objects('seed_sim.c', 'life_sim.c', 'index_sim.c', 'jetstream_sim.c', 'lead_sim.c', 'offload_sim.c', 'state_sim.c', 'machine_sim.c', 'file_damage.c', 'heavy_damage.c')]
 sims = {
-  'blob': mutant_blob_table,
-  'delivery': files('delivery_sim.c', 'delivery_ops.c', 'delivery_hear.c', 'delivery_model.c'),
-  'erase': files('marks_sim.c'),
-  'jetstream': files('jetstream_model.c'),
-  'timed': files('timed_sim.c', 'timed_ops.c', 'timed_look.c', 'timed_model.c'),
-  'whole': files('whole_sim.c', 'whole_ops.c', 'whole_batches.c', 'whole_damage.c', 'whole_look.c', 'ledger.c'),
+  'blob': [],
+  'delivery': sim_lib.extract_objects('delivery_sim.c', 'delivery_ops.c', 'delivery_hear.c', 'delivery_model.c'),
+  'erase': marks_object,
+  'jetstream': [],
+  'timed': sim_lib.extract_objects('timed_sim.c', 'timed_ops.c', 'timed_look.c', 'timed_model.c'),
+  'whole': sim_lib.extract_objects('whole_sim.c', 'whole_ops.c', 'whole_batches.c', 'whole_damage.c', 'whole_look.c', 'ledger.c'),
 }
-foreach sim, sources : sims
+own_sources = {'blob': mutant_blob_table, 'jetstream': 'jetstream_model.c'}
+foreach sim, objects : sims
   name = sim + '_sim_test'
-  sim_test = executable(name, name + '.c', 'seeds_sim.c', sources, sim_sources, include_directories: sim_inc, dependencies: [jetstream_dep, cmocka])
+  sim_test = executable(name, name + '.c', own_sources.get(sim, []), objects: [objects, seeds_object, sim_objects], include_directories: sim_inc, dependencies: [jetstream_dep, cmocka])
   test(name, sim_test, suite: 'sim')
 endforeach
 test(
   'machine_sim_test',
-  executable('machine_sim_test', 'machine_sim_test.c', sim_sources, include_directories: sim_inc, dependencies: [jetstream_dep, cmocka]),
+  executable('machine_sim_test', 'machine_sim_test.c', objects: sim_objects, include_directories: sim_inc, dependencies: [jetstream_dep, cmocka]),
   suite: 'sim',
 )
 test(
   'link_sim_test',
-  executable('link_sim_test', 'link_sim_test.c', 'link_sim.c', sim_sources, include_directories: sim_inc, dependencies: [jetstream_dep, cmocka]),
+  executable('link_sim_test', 'link_sim_test.c', objects: [link_object, sim_objects], include_directories: sim_inc, dependencies: [jetstream_dep, cmocka]),
   suite: 'sim',
 )
 if has_clusters
@@ -51,12 +96,11 @@ if has_clusters
     'consensus_scenarios.c',
     'consensus_sim.c',
     'consensus_world.c',
-    'seeds_sim.c',
+    objects: seeds_object,
     include_directories: sim_inc,
     dependencies: [journal_dep, cmocka],
   )
   test('consensus_sim_test', consensus_sim_test, suite: 'sim')
-  slowdown = get_option('b_sanitize') == 'none' ? [] : ['-DSLOWDOWN=10']
   mutated_calls = ['cluster_clock_hear', 'cluster_clock_now_ns', 'journal_confirm', 'pulses_epoch', 'replica_apply', 'replica_sendable', 'replica_cut', 'replica_diverged', 'replica_floor', 'replica_receive', 'replica_write_note', 'stream_fill_write', 'witness_file_read', 'witness_is_waiting', 'witness_load', 'witness_on_message']
   mutated_calls += ['census_take', 'consumer_set_on_stored', 'group_health', 'health_visit', 'origin_check_admits', 'journal_is_behind', 'puback_send', 'retained_on_removed', 'stream_enforce_limits', 'stream_expire', 'stream_group_ops']
   mutated_calls += ['blob_fingerprint', 'catch_up_is_done', 'witness_has_dropped_block', 'serve_obstacles', 'stream_awaits_next_leader']
@@ -116,12 +160,9 @@ if has_clusters
     'cluster_watchers.c',
     'cluster_wide_scenarios.c',
     'cluster_world.c',
-    'link_sim.c',
-    'marks_sim.c',
-    sim_sources,
+    objects: [link_object, marks_object, sim_objects],
     include_directories: sim_inc,
     link_args: '-Wl,--wrap=' + ',--wrap='.join(mutated_calls + ['store_space_is_full']),
-    c_args: slowdown,
     dependencies: [cluster_dep],
   )
   test('cluster_sim_test scenarios', cluster_sim_test, args: ['scenarios', '1'], suite: 'sim')
@@ -142,18 +183,14 @@ if has_clusters
     'mutant_replica_fill.c',
     'mutant_replica_room.c',
     'mutant_store_space.c',
-    'link_sim.c',
-    'seeds_sim.c',
     'thread_sim.c',
-    sim_sources,
+    objects: [link_object, seeds_object, sim_objects],
     include_directories: [sim_inc, test_inc],
     link_args: '-Wl,--wrap=' + ',--wrap='.join(space_calls),
-    c_args: slowdown,
     dependencies: [cluster_dep, cmocka],
   )
   test('space_sim_test', space_sim_test, suite: 'sim')
 endif
-mutated_sources = [sims['delivery'], sims['timed'], sims['whole']]
 
 # Run by tools/check.py. mutant_*.c are files of the server with calls replaced; they stand before its
 # libraries.
@@ -179,8 +216,7 @@ executable(
   'mutant_stream_save.c',
   'mutant_stream_state.c',
   'mutant_stream_store.c',
-  mutated_sources,
-  sim_sources,
+  objects: [sims['delivery'], sims['timed'], sims['whole'], sim_objects],
   include_directories: sim_inc,
-  dependencies: [jetstream_dep],
+  dependencies: [jetstream_dep, cmocka],
 )
