@@ -71,7 +71,7 @@ foreach name : fuzz_names
   fuzzers += executable(
     name,
     name + '.c',
-    dependencies: [jetstream_dep, client_dep, s3_dep, backup_dep, redis_codec_dep],
+    dependencies: [jetstream_dep, client_dep, s3_dep, backup_dep, redis_codec_dep, jansson],
     c_args: '-Wno-missing-prototypes',
     link_args: ['-fsanitize=fuzzer'],
     build_by_default: false,

@@ -49,8 +49,8 @@ highway_wide = static_library(
   # not part of link-time optimisation, which would take its processor for everyone's
   'highway_wide', 'highway_wide.c', c_args: cc.get_supported_arguments('-mavx2'), override_options: ['b_lto=false'], include_directories: inc, dependencies: [base_dep],
 )
-proto_lib = static_library('proto', proto_sources, link_whole: highway_wide, include_directories: inc, dependencies: [base_dep, jansson, openssl, wslay, zlib, lz4, sodium])
-proto_dep = declare_dependency(link_with: proto_lib, include_directories: inc, dependencies: [base_dep, jansson, openssl, wslay, zlib, lz4, sodium])
+proto_lib = static_library('proto', proto_sources, link_whole: highway_wide, include_directories: inc, dependencies: [base_dep, openssl, wslay, zlib, lz4, sodium])
+proto_dep = declare_dependency(link_with: proto_lib, include_directories: inc, dependencies: [base_dep, openssl, wslay, zlib, lz4, sodium])
 
 proto_tests = [
   'archive_test',

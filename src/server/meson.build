@@ -153,7 +153,7 @@ server_sources = files(
 )
 # The server looks for this program in its own directory, so building the server builds it too.
 helpers = [man_page] # so that "meson install --no-rebuild" works after a build of the server
-if libnats.found() and hiredis.found()
+if libnats.found() and hiredis.found() and jansson.found()
   helpers += executable('holdwater-client', admin_sources, dependencies: admin_deps, install: true)
 endif
 holdwater = executable(

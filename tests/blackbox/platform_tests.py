@@ -63,9 +63,9 @@ def install(what, scripts, **options):
 @test()
 def without_apt_only_what_is_missing_is_named(context):
     assert install("build", {}).returncode == 0
-    done = install("build", {"pkg-config": '[ "$1" != jansson ]'})
+    done = install("build", {"pkg-config": '[ "$1" != expat ]'})
     assert done.returncode == 1 and "apt-get" not in done.stderr, done
-    assert done.stderr.count("missing: ") == 1 and "missing: jansson" in done.stderr, done
+    assert done.stderr.count("missing: ") == 1 and "missing: expat" in done.stderr, done
     done = install("build", {"pkg-config": '[ "$1" != libnats ]'})
     assert done.returncode == 0 and "optional: libnats" in done.stderr, done
     done = install("build", {"uname": "echo Darwin"})
@@ -94,7 +94,7 @@ def no_package_is_removed_without_consent(context):
 
 @test()
 def the_lock_of_another_apt_is_waited_for(context):
-    has_library = '[ "$1" != jansson ] || cat "${0%/*}/update.done" "${0%/*}/install.done"'
+    has_library = '[ "$1" != expat ] || cat "${0%/*}/update.done" "${0%/*}/install.done"'
     done = install("build", {"pkg-config": has_library, "apt-get": BUSY_APT_GET, "sleep": "true"})
     assert done.returncode == 0 and done.stderr.count("waiting for another apt") == 2, done
 
