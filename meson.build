@@ -35,7 +35,7 @@ add_project_arguments(
 if cc.get_id() == 'clang' and cc.version().version_compare('>=15') # named numbers are enums here
   add_project_arguments('-Wno-enum-float-conversion', language: 'c')
 endif
-if get_option('buildtype') == 'release'
+if get_option('optimization') in ['2', '3']
   add_project_arguments('-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=2', '-fstack-protector-strong', language: 'c')
 endif
 

@@ -42,7 +42,7 @@ SEED_MAX = 1_000_000
 PROGRESS_S = 50  # a line each minute, also when the machine is busy
 PLAIN_PLAN = """\
 ./check installs what is missing (system packages with apt, the tests' clients into .deps), builds
-the server and its tests in build-check, and runs these steps side by side:
+the server and its tests in build-dev, and runs these steps side by side:
   {steps}
 The first run takes up to half an hour on two cores. A line each minute shows how far it has got.
 ./check STEP runs one step, and ./check --help names the others."""

@@ -73,7 +73,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--binary")
     parser.add_argument("--release", action="append", default=[], type=pair, metavar="NAME=PATH", help="a released server")
-    parser.add_argument("--layer", type=os.path.abspath, default=str(ROOT / "build-check/tests/faults/libfaults.so"), help="for read errors")
+    parser.add_argument("--layer", type=os.path.abspath, default=str(ROOT / "build-dev/tests/faults/libfaults.so"), help="for read errors")
     parser.add_argument("--cli", default=ROOT / ".deps/nats", help="the nats tool")
     parser.add_argument("--seed", action="append", default=[], type=int, help="may be repeated")
     parser.add_argument("--lives", type=int, default=1, help="so many seeds in a row from each --seed")

@@ -149,7 +149,7 @@ def write_runtime_config(folder: Path, root: str, image: dict[str, Any]) -> None
 def main() -> None:
     parts = {"package": try_package, "image": try_image}
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--build", type=Path, default=ROOT / "build-check", help="a folder of Meson")
+    parser.add_argument("--build", type=Path, default=ROOT / "build-dev", help="a folder of Meson")
     parser.add_argument("--previous", type=Path, help="the last release's server, which `./check releases` lists")
     parser.add_argument("--base", type=Path, help="keep what debootstrap makes here, or reuse it")
     parser.add_argument("--only", choices=parts)

@@ -306,7 +306,7 @@ def a_request_gets_503_while_the_store_is_read_for_long(context):
 # pattern for the printed commands to run.
 TRY_RUN = r"""
 ip link set lo up
-build/src/server/holdwater -a 127.0.0.1 -p 9000 2>taken.log &
+build-dev/src/server/holdwater -a 127.0.0.1 -p 9000 2>taken.log &
 until grep -q 'Server is ready' taken.log; do sleep 0.05; done
 ./run $1 -sd "$PWD/data" 2>run.log &
 until grep -q 'Server is ready\|Ctrl-C stops' run.log; do kill -0 $!; sleep 0.05; done
@@ -357,8 +357,8 @@ def try_run(context, commands, *arguments):
             shutil.copy(ROOT / script, folder / script)
         for step in "install", "build":
             (folder / "tools" / step).symlink_to(shutil.which("true"))
-        (folder / "build/src/server").mkdir(parents=True)
-        (folder / "build/src/server/holdwater").symlink_to(context.binary)
+        (folder / "build-dev/src/server").mkdir(parents=True)
+        (folder / "build-dev/src/server/holdwater").symlink_to(context.binary)
         done = subprocess.run(
             [*unshare, "bash", "-ec", commands, "try", *arguments],
             cwd=folder,

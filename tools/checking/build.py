@@ -1,7 +1,8 @@
-"""The builds: the test programs, the server of ./run, two with sanitizers, released servers."""
+"""The builds: that of ./run with the test programs, the release, sanitizers, earlier releases."""
 
 import json
 import os
+import re
 import shutil
 import tempfile
 import threading
@@ -89,6 +90,8 @@ class Build:
         if done.code:
             lines = [line for line in done.output.splitlines() if not line.startswith("[")]
             self.tally.fail(self.name, what, "\n".join(lines))
+        elif warnings := re.findall(r"(?m)^\.\./\S+ warning: .*", done.output):
+            say(*warnings)
         return done.code == 0
 
     def _compiler(self) -> str:
@@ -130,7 +133,15 @@ class Build:
 
 
 class PlainBuild(Build):
-    """Its server comes with the layer of faults."""
+    """./run uses this build too. Its server comes with the layer of faults."""
+
+    _is_set_up: bool | None = None
+
+    def _set_up(self) -> bool:
+        if self._is_set_up is None:
+            words = ["tools/build", "--quick", self.name, *self.options]
+            self._is_set_up = self._run("build", words)
+        return self._is_set_up
 
     def server(self) -> str | None:
         return str(self.folder / SERVER) if self.make(SERVER, LAYER) else None
@@ -188,7 +199,7 @@ class EarlierBuild(Build):
 
 
 class ReleaseBuild(Build):
-    """Only the server, with link-time optimisation, as ./run makes it."""
+    """Only the server, with link-time optimisation, as ./run --build-only makes it."""
 
     def _make(self, targets: tuple[str, ...]) -> bool:
         assert targets == (SERVER,)
@@ -210,7 +221,7 @@ def builds(tally: Tally) -> Builds:
         return ClangBuild(tally, name, options)
 
     return Builds(
-        plain=PlainBuild(tally, "build-check", QUICK),
+        plain=PlainBuild(tally, "build-dev", (CLUSTERS,)),
         release=ReleaseBuild(tally, "build", (CLUSTERS,)),
         asan=sanitized("build-asan", "address,undefined", "-Dfuzz=true"),
         tsan=sanitized("build-tsan", "thread"),
