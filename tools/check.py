@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Installs what is missing, builds and runs the tests: ./check.
 
-  ./check                 one build, then: {basic}
-  ./check --all           those, then more tools are installed and the other steps run; CI runs this
+  ./check                 one build, then: {basic},
+                          without the tests of tests/slow.txt, and with a tenth of the seeds
+  ./check --all           those in full, then the other steps, with more tools; CI runs this
   ./check STEP ...        only these; "asan" includes "asan-sim" and "asan-servers", and so on
   ./check --changed       what can have broken since the upstream branch, or else by the last commit
   ./check --suites        --all, with the client projects' whole suites instead of an eighth, all
@@ -31,7 +32,7 @@ import time
 import traceback
 from collections.abc import Iterator
 
-from checking import changes, progress, steps
+from checking import changes, progress, slow, steps
 from checking.build import builds
 from checking.command import ROOT, end_all, say
 from checking.kinds import Context
@@ -44,7 +45,7 @@ PLAIN_PLAN = """\
 ./check installs what is missing (system packages with apt, the tests' clients into .deps), builds
 the server and its tests in build-dev, and runs these steps side by side:
   {steps}
-The first run takes up to half an hour on two cores. A line each minute shows how far it has got.
+The first run takes about a quarter of an hour on two cores. A line each minute shows how far it has got.
 ./check STEP runs one step, and ./check --help names the others."""
 
 
@@ -134,10 +135,13 @@ def run_steps(tally: Tally, words: list[str], began: float) -> None:
     shutil.rmtree(KEPT, ignore_errors=True)
     seed = int(os.environ.get("CHECK_SEED") or random.randrange(1, SEED_MAX))
     context = Context(tally, builds(tally), seed, is_long="--suites" in words)
+    context.is_quick = words in ([], ["--changed"])
     names = choose(context, words)
     say(f"CHECK_SEED={seed}", *([f"steps: {' '.join(names)}"] if words else []))
     run_side_by_side(context, names)
     tally.repeat()
+    if "--all" in words:
+        slow.write_measured(tally.test_cpu_s, BASIC)
     spent = ", ".join(f"{name} {cpu_s:.0f}" for name, cpu_s in tally.cpu_s.items())
     say(f"{time.monotonic() - began:.0f} s in all, CHECK_SEED={seed}; seconds of CPU: {spent}")
 

@@ -6,7 +6,7 @@ import tempfile
 
 
 class Results:
-    """With a path, a line of JSON for each test: its name, its outcome and why. Outcomes are "passed", "failed",
+    """With a path, a line of JSON for each test: its name, outcome, CPU time and report. Outcomes are "passed", "failed",
     "skipped", "timeout" (a failure that ./check may repeat) and "repeated" (passed at the second attempt)."""
 
     def __init__(self, path=None):
@@ -15,7 +15,7 @@ class Results:
         if path:
             open(path, "w").close()
 
-    def add(self, name, outcome, text="", logs=""):
+    def add(self, name, outcome, text="", logs="", cpu_s=0):
         """logs: of its processes. Only those of a failure are kept: before the text, or without a path in a file of their own."""
         logs = logs if outcome in ("failed", "timeout") else ""
         self.counts[{"timeout": "failed", "repeated": "passed"}.get(outcome, outcome)] += 1
@@ -25,7 +25,7 @@ class Results:
             print(text.rstrip("\n"), flush=True)
         if self.path:
             with open(self.path, "a") as file:
-                file.write(json.dumps({"name": name, "outcome": outcome, "text": logs + text}) + "\n")
+                file.write(json.dumps({"name": name, "outcome": outcome, "text": logs + text, "cpu_s": cpu_s}) + "\n")
         elif logs:
             with tempfile.NamedTemporaryFile("w", prefix="hw-failed-", suffix=".log", delete=False) as file:
                 file.write(logs)

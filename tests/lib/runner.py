@@ -68,6 +68,7 @@ def parse(parser, jobs):
     parser.add_argument("--limit", type=float, default=max(720, 3 * HANG_S), help="seconds after which a test counts as stuck")
     parser.add_argument("words", nargs="*", help="only tests whose names have one of them")
     parser.add_argument("--part", type=int, nargs=2, default=(0, 1), metavar=("K", "N"), help="every Nth test, from K < N on")
+    parser.add_argument("--slow", action="append", default=[], metavar="NAME", help="leave this test out, unless it shares a word with FIRST_WORDS")
     results.add_options(parser)
     return parser.parse_args()
 
@@ -79,6 +80,7 @@ def run(options, wanted=lambda test: True):
     if not options.only:
         waiting = waiting[options.part[0] :: options.part[1]]
     first = set(os.environ.get("FIRST_WORDS", "").split())
+    waiting = [test for test in waiting if test.name not in options.slow or first.intersection(test.words())]
     waiting.sort(key=lambda test: (-sum(word in first for word in test.words()), not test.traits.get("heavy")))
     asserts.show_values()
     gc.freeze()  # or each test's process copies the pages of all that is imported
@@ -96,7 +98,7 @@ def run(options, wanted=lambda test: True):
                 displaced.add(attempt.test.name)
                 waiting.insert(0, attempt.test)  # it chooses other ports
                 continue
-            told.add(attempt.test.name, "repeated" if outcome == "passed" and attempt.test.name in displaced else outcome, why, logs)
+            told.add(attempt.test.name, "repeated" if outcome == "passed" and attempt.test.name in displaced else outcome, why, logs, cpu_s)
             times.append((cpu_s, time.monotonic() - attempt.began, attempt.test.name))
     for cpu_s, seconds, name in sorted(times, key=lambda spent: -spent[0] - spent[1] / max(1, options.jobs))[:SLOWEST]:
         print(f"slowest: {seconds:.0f} s, {cpu_s:.0f} s of CPU, {name}")

@@ -166,7 +166,7 @@ if has_clusters
     dependencies: [cluster_dep],
   )
   test('cluster_sim_test scenarios', cluster_sim_test, args: ['scenarios', '1'], suite: 'sim')
-  test('cluster_sim_test', cluster_sim_test, args: ['1', '100'], suite: 'sim')
+  test('cluster_sim_test', cluster_sim_test, args: ['1', '10'], suite: 'sim')
 
   space_calls = ['thread_start', 'thread_join', 'mailbox_wait', 'space_budget', 'log_submit']
   space_calls += ['store_space_admits', 'log_free_space_for_block', 'log_is_contended']

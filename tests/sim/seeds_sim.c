@@ -15,7 +15,7 @@ static uint64_t first = 1, count;
 void seeds_read(int argc, char **argv, uint64_t count_otherwise) {
     const char *slash = strrchr(argv[0], '/');
     program = slash ? slash + 1 : argv[0];
-    count = count_otherwise;
+    count = getenv("FEW_SEEDS") ? count_otherwise / 10 : count_otherwise;
     if (argc > 1) {
         first = strtoull(argv[1], NULL, 10);
         count = argc > 2 ? strtoull(argv[2], NULL, 10) : 1;

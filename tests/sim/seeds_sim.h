@@ -8,7 +8,8 @@
 
 typedef bool SeedRun(uint64_t seed, bool is_telling, char *out_problem, size_t problem_size);
 
-/* count: how many without a command line, from 1 on. */
+/* Without a command line, `count` seeds run from 1 on. FEW_SEEDS in the environment leaves a tenth
+ * of them. */
 void seeds_read(int argc, char **argv, uint64_t count);
 uint64_t seeds_count(void);
 /* Fails the test that it is called from when one of the seeds fails; some more are run then. */

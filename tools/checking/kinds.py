@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 
-from checking import progress
+from checking import progress, slow
 from checking.build import Build, Builds
 from checking.command import NICE_COMPUTE, CpuBudget, Done, run, say
 from checking.tally import Tally
@@ -27,6 +27,7 @@ class Context:
     builds: Builds
     seed: int  # of all tests that have no fixed ones
     is_long: bool = False  # --suites: what does not fit into the hour of --all
+    is_quick: bool = False  # The slow tests and most seeds are left out.
     asan_parts: int = 1  # one of so many parts of the tests runs under ASan
     changed: list[str] = field(default_factory=list)  # files that count; empty: all
     first_words: list[str] = field(default_factory=list)  # tests that have them run first
@@ -100,6 +101,7 @@ def runner(
     """One of tests/ that keeps what became of each test (tests/lib/results.py)."""
     tally = context.tally
     words = [*words, *(f"--file={part}" for part in context.parts.get(step, []))]
+    words += [f"--slow={name}" for name in slow.listed(step) if context.is_quick]
     env = {**env, "FIRST_WORDS": " ".join(context.first_words)}
 
     def reason_for(result: dict[str, str]) -> str | None:
@@ -123,6 +125,7 @@ def runner(
         name, outcome, text = result["name"], result["outcome"], result["text"]
         if outcome == "passed":
             tally.count(step)
+            tally.test_cpu_s[step, name] = float(result.get("cpu_s", 0))
         elif outcome == "repeated":
             tally.count_repeated(step, name)
         elif outcome == "skipped":

@@ -205,7 +205,8 @@ def _seeds(build: Build, sims: Mapping[str, Sequence[tuple[int, int]]]) -> dict[
 
 def sim(context: Context) -> None:
     if _make_tests(context):
-        meson(context, "sim", context.builds.plain, ["--suite", "sim"], SIM_ENV)
+        few = {"FEW_SEEDS": "1"} if context.is_quick else {}
+        meson(context, "sim", context.builds.plain, ["--suite", "sim"], SIM_ENV | few)
 
 
 def _count(context: Context, usual: int, long: int) -> int:
@@ -233,7 +234,7 @@ def sim_seeds(context: Context) -> None:
             "consensus": [(1001, half // 2)],
             "cluster": [(101, half // 20), (101 + half, half // 20)],
         }
-    seeds = _seeds(build, sims)
+    seeds = _seeds(build, sims) | _seeds(build, {"cluster": [(11, 90)]})
     if context.is_long:
         seeds["cluster scenarios"] = [str(build.folder / "tests/sim/cluster_sim_test"), "scenarios"]
     mutations = {

@@ -55,6 +55,7 @@ class Tally:
     passed: Counter[str] = field(default_factory=Counter)  # by step, as are the next two
     skipped: Counter[str] = field(default_factory=Counter)
     cpu_s: dict[str, float] = field(default_factory=lambda: defaultdict(float))
+    test_cpu_s: dict[tuple[str, str], float] = field(default_factory=dict)  # by step and name
     failures: list[Failure] = field(default_factory=list)
     repeated: list[str] = field(default_factory=list)  # passed at the second attempt
     _lock: threading.Lock = field(default_factory=threading.Lock)
