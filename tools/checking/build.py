@@ -40,6 +40,7 @@ RELEASES = (
     Release("0.2.0", "2de2281e49a294712c1cc060d43780c7a144d9c5", 9),
     Release("0.3.0", "527cd0160c2b9e9040d48932de987ab71125639d", 10),
     Release("0.4.0", "0b2c95ecfb4a6f04cbbe3f92db1491f0df80c781", 11),
+    Release("0.5.0", "61527315df2b5b6925331dd393b64b7693d44ffa", 12),
 )
 
 

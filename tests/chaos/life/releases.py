@@ -1,7 +1,7 @@
 """The releases that can write a store first. `lives.py --release NAME=PATH` gives their servers."""
 
 CURRENT = "current"  # the server under test
-RELEASES = ("preview", "0.1.0", "0.2.0", "0.3.0", "0.4.0", CURRENT)
+RELEASES = ("preview", "0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", CURRENT)
 FIRST_WITH = {
     "clusters": "0.1.0",
     "tls": "0.1.0",
