@@ -45,7 +45,7 @@ PLAIN_PLAN = """\
 ./check installs what is missing (system packages with apt, the tests' clients into .deps), builds
 the server and its tests in build-dev, and runs these steps side by side:
   {steps}
-The first run takes about a quarter of an hour on two cores. A line each minute shows how far it has got.
+The first run takes up to 15 minutes on two cores. A line each minute shows how far it has got.
 ./check STEP runs one step, and ./check --help names the others."""
 
 
