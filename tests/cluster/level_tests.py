@@ -10,7 +10,7 @@ from rig import ACCOUNTS, Cluster, ask, healthy_cluster
 from run import test
 from server import until
 
-OWN_LEVEL = 12
+OWN_LEVEL = 13
 TRANSACTION = {"ops": [{"stream": "S", "subject": "S", "text": "together"}]}
 
 

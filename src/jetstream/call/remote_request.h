@@ -30,7 +30,8 @@ enum {
     FAILOVER_LEVEL = 10, /* SERVER_LOSE, and the promotion of read replicas */
     INTEGRITY_LEVEL = 11,
     LIMITS_LEVEL = 12,
-    OWN_LEVEL = LIMITS_LEVEL,
+    CAPACITY_LEVEL = 13,
+    OWN_LEVEL = CAPACITY_LEVEL,
     /* From this one on, the catalog commits a level before its use (meta/cluster_level.h). */
     COMMITTED_LEVEL_MIN = REGIONS_LEVEL,
 };

@@ -89,6 +89,7 @@ typedef enum RecordType {
     RECORD_S3_KEY = 56, /* group 0. subject: an access key; payload: JSON, or empty to revoke it */
     RECORD_LEVEL_11 = 57,
     RECORD_LEVEL_12 = 58,
+    RECORD_LEVEL_13 = 59,
 } RecordType;
 
 /* A type that this version knows. */
