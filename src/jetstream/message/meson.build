@@ -13,6 +13,7 @@ jetstream_sources += files(
   'moved_entry.c',
   'msg_query.c',
   'page_filter.c',
+  'removed_msgs.c',
   'retained.c',
   'stored_size.c',
   'stream_ahead.c',

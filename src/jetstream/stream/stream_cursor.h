@@ -3,29 +3,17 @@
  * bytes of memory. */
 #pragma once
 
-#include "base/vec.h"
-#include "jetstream/message/blob_read.h"
-#include "jetstream/message/messages.h"
-
-typedef struct RemovedMsg {
-    uint64_t seq;
-    uint64_t place; /* or, with MSG_IN_HEAP, a Shared that is held */
-    int64_t time_ns;
-    uint32_t bytes; /* of the record */
-    BlobUse use;    /* blob NULL: it has none */
-} RemovedMsg;
+#include "jetstream/message/removed_msgs.h"
 
 typedef struct StreamCursor {
     RemovalWatch removals; /* in Stream.watches, which holds nothing else */
     Stream *stream;
     Task *wake;
-    uint64_t at, upto;       /* the next sequence to be read, and the last */
-    VEC(RemovedMsg) removed; /* a heap, the lowest sequence first */
+    uint64_t at, upto; /* the next sequence to be read, and the last */
+    RemovedMsgs removed;
     size_t removed_max;
     bool is_overrun; /* more were removed: the cursor misses messages */
     Wait wait;
-    struct RemovedFetch *fetch;
-    Status fetch_status; /* of the last one: the next read returns a failure */
 } StreamCursor;
 
 /* wake runs after a read returned ERR_AGAIN. */
