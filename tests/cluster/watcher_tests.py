@@ -11,7 +11,7 @@ from pathlib import Path
 from diagnosis_tests import metrics
 from patient import nats
 from processes import Process
-from replicated import call, create, lead, publish
+from replicated import call, create, lead, publish, publish_many
 from rig import Cluster, ask, healthy_cluster
 from run import test
 from server import until
@@ -207,3 +207,29 @@ def a_follower_serves_the_watcher_of_an_importing_account(context):
             assert json.loads(guest.request("theirs.CONSUMER.INFO.S.W").data)["push_bound"]
             publish(owner, "S.x", b"one")
             assert guest.take(lambda op: getattr(op, "sid", None) == sid).data == b"one"
+
+
+@test(only_ours=True)
+def initial_values_have_every_key_that_is_overwritten_before_its_turn(context):
+    """nats.go ends them after num_pending messages. The subscription comes last, as with nats.js."""
+    old = {f"$KV.B.k{n}": b"%d." % n * (1 if n % 100 else 50_000) for n in range(300)}
+    config = IN_MEMORY | {"deliver_policy": "last_per_subject", "flow_control": True, "idle_heartbeat": HOUR, "max_deliver": 1}
+    with healthy_cluster(context.binary) as cluster:
+        create(cluster, "KV_B", subjects=["$KV.B.>"], max_msgs_per_subject=1)
+        with cluster["n1"].wire() as wire:
+            publish_many(wire, old.items())
+        cluster["n2"].stop()  # it reads the values from its disk then
+        cluster["n2"].start()
+        cluster.until_healthy()
+        with contextlib.ExitStack() as stack:
+            wires = {member.name: stack.enter_context(member.wire()) for member in cluster}
+            for name, wire in wires.items():
+                request = {"stream_name": "KV_B", "config": config | {"deliver_subject": name, "filter_subject": "$KV.B.>"}}
+                assert call(wire, f"CONSUMER.CREATE.KV_B.{name}.$KV.B.>", request)["num_pending"] == len(old)
+            publish_many(wires["n1"], [("$KV.B.added", b"new")] + [(key, b"new") for key in list(old)[::2]])
+            for name, wire in wires.items():
+                sid = wire.sub(name)
+                listed = [wire.take(lambda op, sid=sid: getattr(op, "sid", "") == sid and op.data) for _ in old]
+                assert {message.subject: message.data for message in listed} == old
+                assert listed[-1].reply.endswith(".0")
+                assert wire.take(lambda op, sid=sid: getattr(op, "sid", "") == sid and op.data).subject == "$KV.B.added"

@@ -195,6 +195,42 @@ static void cut_off_replica_serves_watchers(void) {
     cluster_finish();
 }
 
+static void cut_off_replica_ends_heartbeats_after_30_s(void) {
+    begin(3);
+    const Watcher *old = watch(c);
+    fault_isolate(c);
+    world_run(29 * 1000);
+    if (old->consumers != 1)
+        seed_fail("heartbeats end before 30 s");
+    world_run(2 * ELECTIONS_MS);
+    if (old->consumers == 1)
+        seed_fail("heartbeats go on after 30 s");
+    if (known_to(c, name_of(old)))
+        seed_fail("a watcher resumes in vain, so its client reports no error");
+    const Watcher *young = watch(c); /* it gets the stale values */
+    publish(a, book, 1);
+    fault_heal(c);
+    expect_current(old, SETTLE_MS);
+    expect_current(young, SETTLE_MS);
+    world_run(SETTLE_MS);
+    const unsigned consumers = old->consumers;
+    world_run(SETTLE_MS);
+    if (old->consumers != consumers)
+        seed_fail("heartbeats do not return with the leader");
+    cluster_finish();
+}
+
+static void cut_off_replica_keeps_heartbeats_if_configured(void) {
+    begin(3);
+    world.servers[c].options.stale_watcher_timeout_ns = (int64_t)3600 * NS_PER_S;
+    const Watcher *watcher = watch(c);
+    fault_isolate(c);
+    world_run(2 * SETTLE_MS);
+    if (watcher->consumers != 1)
+        seed_fail("heartbeats end before stale_watcher_timeout");
+    cluster_finish();
+}
+
 static void cut_off_replica_ends_heartbeats_if_configured(void) {
     begin(3);
     world.servers[c].options.stale_watcher_timeout_ns = (int64_t)SETTLE_MS * NS_PER_MS;
@@ -497,6 +533,8 @@ const ClusterScenario cluster_host_scenarios[] = {
     SCENARIO(host_dies_before_its_first_report),
     SCENARIO(listing_follows_a_put),
     SCENARIO(cut_off_replica_serves_watchers),
+    SCENARIO(cut_off_replica_ends_heartbeats_after_30_s),
+    SCENARIO(cut_off_replica_keeps_heartbeats_if_configured),
     SCENARIO(cut_off_replica_ends_heartbeats_if_configured),
     SCENARIO(cut_off_replica_lacks_an_acknowledged_put),
     SCENARIO(replica_with_a_failed_disk_creates_nothing),

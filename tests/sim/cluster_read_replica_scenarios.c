@@ -293,6 +293,19 @@ static void cut_off_read_replica_serves_its_cluster(void) {
     cluster_finish();
 }
 
+static void cut_off_read_replica_keeps_its_heartbeats(void) {
+    begin_in_east(BOOK_BUCKET, one_or_three());
+    write_all_keys();
+    const Watcher *watcher = watchers_add(reader, book);
+    settle();
+    const unsigned consumers = watcher->consumers;
+    regions_cut_off(WEST);
+    world_run(2 * SETTLE_MS);
+    if (watcher->consumers != consumers || !watcher->is_stale)
+        seed_fail("a read replica ends its heartbeats");
+    cluster_finish();
+}
+
 /* It lacks an acknowledged write, and notices the cut a few ticks before it gives its leader up. */
 static void read_replica_is_stale_only_without_a_leader(void) {
     begin_in_east(BOOK_BUCKET, one_or_three());
@@ -401,6 +414,7 @@ const ClusterScenario cluster_read_replica_scenarios[] = {
     SCENARIO(read_replica_has_a_full_disk),
     SCENARIO(read_replica_is_away_for_a_while),
     SCENARIO(read_replica_outlasts_a_lost_quorum),
+    SCENARIO(cut_off_read_replica_keeps_its_heartbeats),
     SCENARIO(read_replica_is_stale_only_without_a_leader),
     {0},
 };

@@ -4,6 +4,7 @@
 
 #include "io/clock.h"
 #include "jetstream/consumer/hosting_private.h"
+#include "jetstream/consumer/listing.h"
 #include "jetstream/consumer/pacing.h"
 #include "jetstream/consumer/priority.h"
 #include "jetstream/consumer/pull.h"
@@ -312,6 +313,7 @@ void consumer_free(Consumer *consumer) {
     pull_free(consumer);
     pacing_free(consumer);
     priority_free(consumer);
+    listing_end(consumer);
     initial_free(consumer);
     consumer_forget_acks(consumer);
     mem_free(consumer->acks);
@@ -498,6 +500,7 @@ static void on_counted(void *consumer) {
 
 /* Until the count is known, no pull hears that there is nothing, and removals cannot use it up. */
 static void recount_in_steps(Consumer *consumer) {
+    listing_end(consumer);
     consumer_stop_search(consumer);
     consumer->is_counting = true;
     consumer->num_pending = UINT32_MAX;
@@ -581,6 +584,7 @@ void consumer_pass_all(Consumer *consumer, uint64_t last_seq) {
     if (consumer->is_started && consumer_pending_count(consumer) > 0)
         consumer->acked_at_ns = consumer->set->wall_ns;
     consumer_forget_acks(consumer);
+    listing_end(consumer);
     initial_free(consumer);
     consumer->is_initial = false;
     if (consumer->delivered.sseq < last_seq)
@@ -613,6 +617,8 @@ static uint64_t first_after_purge(const Consumer *consumer, Slice filter, uint64
 
 void consumer_pass_purged(Consumer *consumer, Slice filter, uint64_t first_kept) {
     uint64_t first = first_after_purge(consumer, filter, first_kept);
+    if (first && consumer->listing)
+        first = listing_first(consumer, first);
     if (first <= consumer->delivered.sseq + 1)
         return;
     consumer_will_change(consumer);

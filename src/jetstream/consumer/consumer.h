@@ -51,6 +51,7 @@ typedef struct Initial {
     size_t at, len;
 } Initial;
 typedef struct InitialList InitialList;
+typedef struct Listing Listing;
 
 /* Rate limit and replay with the original gaps. */
 typedef struct Pacing {
@@ -134,6 +135,7 @@ struct Consumer {
     Delta *delta;       /* NULL when nothing need be applied later */
     Pacing *pacing;
     Priority *priority;
+    Listing *listing; /* NULL unless it is a watcher that has initial values left */
     Initial *initial;
     uint64_t initial_upto; /* what is not in initial is past; 0 = none of it */
     uint64_t inactive_ns;  /* mono, from when it is so; 0 = is active */
@@ -406,8 +408,7 @@ void delivery_send(const Delivery *delivery, const Consumer *consumer, Slice to,
 /* A message of headers only: status is "404 No Messages" and the like; extra are whole lines. */
 void consumer_send_status(const Consumer *consumer, Slice to, Slice reply, Slice status,
                           Slice extra);
-/* Nats-Last-Consumer and Nats-Last-Stream. False: stale_watcher_timeout has ended its heartbeats.
- */
+/* Nats-Last-Consumer and Nats-Last-Stream. False: its heartbeats have ended (hosting_is_silent). */
 MUST_CHECK bool consumer_heartbeat_lines(const Consumer *consumer, Buf *out);
 void consumer_send_empty(const Consumer *consumer, Slice to);
 

@@ -147,7 +147,7 @@ void consumer_send_empty(const Consumer *consumer, Slice to) {
 bool consumer_heartbeat_lines(const Consumer *consumer, Buf *out) {
     const Stream *stream = consumer_stream(consumer);
     const bool is_stale = stream->unled_ns && consumer_set_is_local(consumer->set);
-    if (is_stale && hosting_is_too_stale(stream))
+    if (is_stale && hosting_is_silent(stream))
         return false;
 
     uint64_t last_seq = stream->state.last_seq;

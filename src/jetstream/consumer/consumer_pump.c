@@ -5,6 +5,7 @@
 #include "io/deferred.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/hosting_private.h"
+#include "jetstream/consumer/listing.h"
 #include "jetstream/consumer/pacing.h"
 #include "jetstream/consumer/priority.h"
 #include "jetstream/consumer/pull.h"
@@ -103,6 +104,8 @@ static void note_delivered(Consumer *consumer, const StoredMsg *msg, PendingEntr
         return;
     }
     consumer->num_pending--;
+    if (consumer->listing)
+        listing_on_delivered(consumer, msg->seq);
     if (msg->seq > consumer->delivered.sseq)
         consumer->delivered.sseq = msg->seq;
     if (!consumer_tracks_acks(consumer)) {
@@ -122,7 +125,8 @@ static Sent send_one(Consumer *consumer, const StoredMsg *msg, PendingEntry *ent
     Delivery delivery;
     bool is_new = entry == NULL;
     delivery_prepare(&delivery, consumer, msg, is_new ? 1 : entry->deliveries + 1,
-                     consumer->num_pending - is_new);
+                     consumer->listing ? listing_pending_behind(consumer, msg->seq)
+                                       : consumer->num_pending - is_new);
     if (consumer->pacing && !pacing_allows(consumer, msg, delivery.bytes, is_new))
         return SENT_NOT_YET;
 
@@ -281,7 +285,11 @@ static uint64_t next_new_seq(Consumer *consumer) {
     uint64_t seq = next_by_filters(consumer);
     if (seq)
         consumer->next_seq = seq;
-    else if (!is_searching(consumer))
+    else if (is_searching(consumer))
+        return 0;
+    if (consumer->listing)
+        seq = listing_first(consumer, seq);
+    if (seq == 0)
         consumer->num_pending = 0;
     return seq;
 }
@@ -289,13 +297,15 @@ static uint64_t next_new_seq(Consumer *consumer) {
 static void pass_new(Consumer *consumer, uint64_t seq) {
     if (consumer->initial)
         consumer->initial->at++;
-    else
+    else if (consumer->next_seq <= seq) /* it is beyond a message that a listing has kept */
         consumer->next_seq = seq + 1;
 }
 
 static Status next_new(Consumer *consumer, StoredMsg *out_msg) {
     for (uint64_t seq; (seq = next_new_seq(consumer)) != 0;) {
-        Status status = read_message(consumer, seq, out_msg);
+        Status status = consumer->listing ? listing_read(consumer, seq, out_msg) : ERR_NOT_FOUND;
+        if (status == ERR_NOT_FOUND)
+            status = read_message(consumer, seq, out_msg);
         if (status == OK || status == ERR_AGAIN)
             return status;
         pass_new(consumer, seq); /* removed and damaged ones are no longer counted */

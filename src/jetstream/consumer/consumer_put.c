@@ -6,6 +6,7 @@
 #include "jetstream/consumer/consumer_resume.h"
 #include "jetstream/consumer/counted_reply.h"
 #include "jetstream/consumer/hosting_private.h"
+#include "jetstream/consumer/listing.h"
 #include "jetstream/consumer/start_search.h"
 #include "journal/raft/replica.h"
 #include "proto/json.h"
@@ -33,6 +34,11 @@ void consumer_set_propose_put(ConsumerSet *set, PutKind kind, Slice name,
     buf_done(&payload);
 }
 
+static void reply_created(Consumer *consumer, ApiCall *call) {
+    listing_begin(consumer);
+    consumer_reply_info(consumer, call);
+}
+
 void consumer_set_install(ConsumerSet *set, const ConsumerConfig *config,
                           const ConsumerCreation *creation, ApiCall *call) {
     Consumer *consumer = consumer_new(set, config, creation);
@@ -44,7 +50,7 @@ void consumer_set_install(ConsumerSet *set, const ConsumerConfig *config,
     consumer_start(consumer, !consumer->initial); /* that list is up to date only now */
     hosting_on_change(consumer);
     if (call)
-        consumer_reply_when_counted(consumer, call, consumer_reply_info);
+        consumer_reply_when_counted(consumer, call, reply_created);
     consumer_advise_action(consumer, true);
     consumer_advise_leader(consumer);
     if (consumer->is_paused)

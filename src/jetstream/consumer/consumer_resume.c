@@ -2,17 +2,11 @@
 
 #include "io/clock.h"
 #include "jetstream/consumer/hosting_private.h"
+#include "jetstream/consumer/listing.h"
 #include "journal/raft/replica.h"
-#include "proto/bucket.h"
 
 /* Later, a start beyond the end of a dense stream is taken as it is asked for. */
 #define RESUME_NS_MAX ((int64_t)300 * NS_PER_S)
-
-static bool is_watcher(const Consumer *consumer) {
-    const Slice stream = stream_name(consumer_stream(consumer));
-    return (bucket_is_kv_stream(stream) || bucket_is_object_stream(stream)) &&
-           consumer->ack_policy == ACK_NONE && consumer_config(consumer)->flow_control;
-}
 
 /* A replica without a leader may merely be behind. */
 bool consumer_starts_beyond_dense_end(const Stream *stream, uint64_t start, int64_t created_ns) {
@@ -29,7 +23,7 @@ void consumer_resume_after_jump(Consumer *consumer) {
 
     if (!newest || !start || consumer->delivered.dseq > 0 || !consumer_is_hosted(consumer))
         return;
-    if (is_watcher(consumer) && jumps_is_lost(jumps, start - 1))
+    if (consumer_is_watcher(consumer) && jumps_is_lost(jumps, start - 1))
         consumer_reset_to_lasts(consumer); /* they replace the lost values */
     else if (consumer_starts_beyond_dense_end(consumer_stream(consumer), consumer->next_seq,
                                               consumer->created_ns))

@@ -6,6 +6,7 @@
 #include "jetstream/consumer/consumer_set.h"
 #include "jetstream/consumer/hosting_private.h"
 #include "jetstream/consumer/initial_list.h"
+#include "jetstream/consumer/listing.h"
 #include "jetstream/consumer/pull.h"
 
 enum {
@@ -97,7 +98,8 @@ static bool is_awaited(const Consumer *consumer, uint64_t seq, Slice subject) {
 static void on_removed(Consumer *consumer, uint64_t seq, Slice subject, uint64_t count,
                        bool has_advisory) {
     PendingEntry *entry = consumer->acks ? pending_find(&consumer->acks->pending, seq) : NULL;
-    if (is_awaited(consumer, seq, subject) && !stream_is_damaged(consumer->set->stream, seq)) {
+    if (is_awaited(consumer, seq, subject) && !stream_is_damaged(consumer->set->stream, seq) &&
+        !(consumer->listing && listing_keep(consumer, seq, subject))) {
         ASSERT(consumer->num_pending >= count);
         consumer->num_pending -= count;
     }
@@ -191,7 +193,8 @@ static void lower_to(uint64_t *until, uint64_t seq) {
 
 static uint64_t alike_until(const Consumer *consumer, uint64_t seq) {
     uint64_t until = consumer->next_seq > seq ? consumer->next_seq : UINT64_MAX;
-    if (consumer->initial && seq <= consumer->initial_upto)
+    if ((consumer->initial && seq <= consumer->initial_upto) ||
+        (consumer->listing && seq <= listing_upto(consumer)))
         return seq;
     if (!consumer->acks)
         return until;
@@ -228,6 +231,8 @@ void consumer_set_on_damaged(ConsumerSet *set, uint64_t seq, Slice subject, bool
             consumer->num_pending++;
         else if (consumer->num_pending > 0)
             consumer->num_pending--;
+        if (consumer->listing)
+            listing_on_damaged(consumer, seq, is_damaged);
         consumer_note_lagging(consumer);
         if (!is_damaged)
             consumer_pump_soon(consumer);

@@ -41,5 +41,7 @@ void stream_on_skipped(Stream *stream, const Filters *filters, uint64_t from, ui
 /* On the leader: the server with a read replica in the cluster of that server, if it is reached;
  * else 0. */
 uint32_t stream_read_server_near(const Stream *stream, uint32_t server);
+/* It is no read replica. */
+bool stream_is_voting_replica(const Stream *stream);
 /* It is a read replica that reaches no voter. It serves what it has, even if it knows of more. */
 bool stream_is_cut_off_read_replica(const Stream *stream);

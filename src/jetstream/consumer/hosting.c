@@ -2,6 +2,7 @@
  * replica cannot serve, and takes over or drops those whose host is gone. */
 #include "base/log.h"
 #include "jetstream/consumer/hosting_private.h"
+#include "jetstream/consumer/listing.h"
 #include "jetstream/consumer/push.h"
 #include "journal/raft/replica.h"
 
@@ -17,12 +18,24 @@ enum { VISITS_PER_STEP = 1024, SHORT_TICK_CONSUMERS_MAX = 4096 };
 #define RESERVED_NS ((uint64_t)5 * NS_PER_S)
 #define IDLE_NS     ((uint64_t)10 * NS_PER_S)
 
+#define SILENT_AFTER_NS ((int64_t)30 * NS_PER_S)
+
 static void on_tick(Timer *timer);
 static void on_sweep(Task *task);
 
+static bool is_unled_for(const Stream *stream, int64_t duration_ns) {
+    return stream->unled_ns && clock_wall_ns() - stream->unled_ns >= duration_ns;
+}
+
 bool hosting_is_too_stale(const Stream *stream) {
     const int64_t timeout_ns = stream->js->options->stale_watcher_timeout_ns;
-    return timeout_ns && stream->unled_ns && clock_wall_ns() - stream->unled_ns >= timeout_ns;
+    return timeout_ns && is_unled_for(stream, timeout_ns);
+}
+
+bool hosting_is_silent(const Stream *stream) {
+    if (stream->js->options->stale_watcher_timeout_ns)
+        return hosting_is_too_stale(stream);
+    return is_unled_for(stream, SILENT_AFTER_NS) && stream_is_voting_replica(stream);
 }
 
 bool hosting_is_possible(const Stream *stream) {
@@ -237,17 +250,30 @@ static void release_one(Consumer *consumer) {
     consumer_discard(consumer);
 }
 
-void hosting_release(Stream *stream) {
+/* A listing needs no newer entries, and another server would not know its overwritten values. */
+static bool can_finish_listing(const Consumer *consumer) {
+    return consumer->listing && !consumer->is_fetching && !consumer_stream(consumer)->state.damaged;
+}
+
+/* Returns whether it has released any. */
+static bool release(Stream *stream, bool spares_listings) {
     ConsumerSet *local = stream->consumers->local;
 
     if (!local)
-        return;
+        return false;
+    const size_t before = local->all.len;
     consumer_set_drop_drafts(local, false);
     for (size_t i = local->all.len; i-- > 0;)
-        if (i < local->all.len && !local->all.at[i]->stub)
+        if (i < local->all.len && !local->all.at[i]->stub &&
+            !(spares_listings && can_finish_listing(local->all.at[i])))
             release_one(local->all.at[i]);
     if (hosting_of(stream)->items.len)
         hosting_send_report(hosting_of(stream));
+    return local->all.len < before;
+}
+
+void hosting_release(Stream *stream) {
+    (void)release(stream, false);
 }
 
 /* ---- changes of the lead ---- */
@@ -425,11 +451,11 @@ static void release_if_unfit(Hosting *hosting) {
     } else if (!hosting->unfit_ns) {
         hosting->unfit_ns = now_ns;
     } else if (now_ns - hosting->unfit_ns >= UNFIT_NS) {
-        LOG_WARNING("replica is behind, and leaves its consumers to the leader",
-                    "account=%.*s stream=%.*s", SLICE_ARG(account_name(stream->account)),
-                    SLICE_ARG(stream_name(stream)));
+        if (release(stream, true))
+            LOG_WARNING("replica is behind, and leaves its consumers to the leader",
+                        "account=%.*s stream=%.*s", SLICE_ARG(account_name(stream->account)),
+                        SLICE_ARG(stream_name(stream)));
         hosting->unfit_ns = 0;
-        hosting_release(stream);
     }
 }
 

@@ -13,9 +13,11 @@
 
 /* The stream is replicated and has limits retention, and all servers understand hosts. */
 bool hosting_is_possible(const Stream *stream);
-/* It has had no leader for stale_watcher_timeout: it sends no heartbeats, and creates no consumers,
- * as some clients report only that. */
+/* It has had no leader for stale_watcher_timeout, so it creates no consumers. */
 bool hosting_is_too_stale(const Stream *stream);
+/* It sends no heartbeats, since it has had no leader for that time. Without that option the time is
+ * 30 s, and a read replica, which is meant to serve while it is cut off, goes on. */
+bool hosting_is_silent(const Stream *stream);
 
 /* False: the consumer lives with its stream's leader. Else *out_name is that of its host, or empty
  * while none serves it. */

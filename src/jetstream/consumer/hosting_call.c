@@ -128,6 +128,17 @@ uint64_t hosting_known_commit(const Stream *stream) {
     return stream_is_cut_off_read_replica(stream) ? status.committed : status.applied + status.lag;
 }
 
+/* A client that misses heartbeats creates its watcher again behind its last message, and reports an
+ * error only if that fails. */
+static bool resumes_in_vain(Stream *stream, const ConsumerConfig *config) {
+    const Filters filters = {config->filters, config->filter_count};
+    uint64_t seq;
+
+    return config->deliver_policy == DELIVER_BY_START_SEQUENCE && config->flow_control &&
+           hosting_is_silent(stream) &&
+           stream_next_nearby(stream, &filters, config->opt_start_seq, &seq) && seq == 0;
+}
+
 bool hosting_create(Stream *stream, ConsumerRequest *request, ApiCall *call) {
     const ConsumerConfig *config = request->config;
     const bool is_stale = call->stage != API_FOR_HOST;
@@ -142,7 +153,9 @@ bool hosting_create(Stream *stream, ConsumerRequest *request, ApiCall *call) {
         }
         return false;
     }
-    if (!existing && (!hosting_is_possible(stream) || (is_stale && config->ack_policy != ACK_NONE)))
+    if (!existing &&
+        (!hosting_is_possible(stream) ||
+         (is_stale && (config->ack_policy != ACK_NONE || resumes_in_vain(stream, config)))))
         return false;
     hosting_tell_directory(hosting_need(stream), true, is_stale);
     const RemoteServer *origin = is_stale ? jetstream_server(stream->js, call->origin) : NULL;

@@ -32,6 +32,7 @@ jetstream_sources += files(
   'hosting_call.c',
   'hosting_report.c',
   'initial_list.c',
+  'listing.c',
   'max_delivered.c',
   'origin_check.c',
   'pacing.c',
@@ -53,6 +54,7 @@ world_tests += files(
   'consumer_model_test.c',
   'consumer_replay_test.c',
   'consumer_test.c',
+  'listing_test.c',
   'pull_test.c',
   'push_test.c',
 )

@@ -1,6 +1,7 @@
 #include "jetstream/consumer/push.h"
 
 #include "base/nuid.h"
+#include "jetstream/consumer/listing.h"
 #include "proto/headers.h"
 
 /* Flow control window: where it starts, and how far answers double it. */
@@ -135,16 +136,20 @@ void push_sent(Consumer *consumer, size_t bytes) {
         ask(consumer);
 }
 
+static void send_request(const Consumer *consumer) {
+    char text[FLOW_SUBJECT_BYTES_MAX];
+    consumer_send_status(consumer, push_subject(consumer), flow_subject(consumer, text),
+                         LIT("100 FlowControl Request"), (Slice){0});
+}
+
 static void ask(Consumer *consumer) {
     Push *push = consumer->push;
-    char text[FLOW_SUBJECT_BYTES_MAX];
     if (push->is_asking)
         return;
     push->is_asking = true;
     push->asked_bytes = push->out_bytes;
     nuid_write(&consumer->home->rand, push->token, sizeof push->token);
-    consumer_send_status(consumer, push_subject(consumer), flow_subject(consumer, text),
-                         LIT("100 FlowControl Request"), (Slice){0});
+    send_request(consumer);
 }
 
 static bool header_u64(Slice headers, Slice name, uint64_t *out_value) {
@@ -186,14 +191,20 @@ static void send_heartbeat(Consumer *consumer) {
         touch_feed_write_count(push->touches, &lines);
     if (push->is_asking)
         header_append(&lines, LIT("Nats-Consumer-Stalled"), flow_subject(consumer, text));
-    consumer_send_status(consumer, push_subject(consumer), (Slice){0}, LIT("100 Idle Heartbeat"),
-                         buf_slice(&lines));
+    if (!listing_may_end_at_heartbeat(consumer))
+        consumer_send_status(consumer, push_subject(consumer), (Slice){0},
+                             LIT("100 Idle Heartbeat"), buf_slice(&lines));
+    else if (push->is_asking) /* that client takes any message for a sign of life */
+        send_request(consumer);
+    else
+        ask(consumer);
     buf_done(&lines);
 }
 
 void push_show_gap(Consumer *consumer) {
     Buf lines = {0};
-    if (!consumer->push->is_active || consumer_config(consumer)->idle_heartbeat_ns == 0)
+    if (!consumer->push->is_active || consumer_config(consumer)->idle_heartbeat_ns == 0 ||
+        listing_may_end_at_heartbeat(consumer))
         return;
     header_append_u64(&lines, LIT("Nats-Last-Consumer"), consumer->delivered.dseq + 1);
     header_append_u64(&lines, LIT("Nats-Last-Stream"), consumer->delivered.sseq);
