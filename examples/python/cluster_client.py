@@ -1,6 +1,7 @@
 """What the recipes share: a login with a stored key, and calls that outlast a failover."""
 
 import asyncio
+import asyncio.constants
 import os
 import ssl
 import time
@@ -15,6 +16,9 @@ from nats.js.errors import NoStreamResponseError, ServiceUnavailableError
 REPLICAS = int(os.environ.get("REPLICAS", "1"))
 PATIENCE_S = 60
 TEMPORARY = {10008, 10158, 10167}  # no leader; the first attempt is still under way; busy
+
+# Else the client waits 30 s for a silent server to close TLS.
+asyncio.constants.SSL_SHUTDOWN_TIMEOUT = 2
 
 Result = TypeVar("Result")
 

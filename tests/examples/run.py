@@ -12,6 +12,7 @@ import json
 import os
 import re
 import shlex
+import signal
 import subprocess
 import sys
 import tempfile
@@ -24,6 +25,7 @@ sys.path[:0] = [str(ROOT / "tests" / name) for name in ("lib", "cluster", "examp
 import failover
 import runner
 from init_cluster import InitCluster
+from processes import Process
 from rig import healthy_cluster
 from server import HANG_S, Server, until
 from stored_keys import until_level
@@ -40,6 +42,26 @@ LANGUAGES = {
     "sh": ("guide.sh", ["bash", "-euo", "pipefail"]),
     "js": ("guide.mjs", ["node"]),
     "python": ("guide.py", [sys.executable]),
+}
+# These loops replace a line of the programs in the section LOGIN.
+WRITERS = {
+    "js": (
+        'await profiles.put("ada", "London");',
+        """for (;;) {
+          await profiles.put("ada", "London").then(() => console.log("put through", nc.info.server_name), console.error);
+          await new Promise((resolve) => setTimeout(resolve, 100));
+        }""",
+    ),
+    "python": (
+        'profiles = await nc.jetstream().key_value("profiles")',
+        """while True:
+        try:
+            await (await nc.jetstream().key_value("profiles")).put("ada", b"London")
+            print("put through", nc._server_info["server_name"], flush=True)
+        except nats.errors.Error as error:
+            print(repr(error), flush=True)
+        await asyncio.sleep(0.1)""",
+    ),
 }
 
 
@@ -191,18 +213,47 @@ def guide(page, folder, servers):
         assert_printed(code, output_of([*words, name], folder, servers[:1]))
 
 
-def login(page, folder, servers):
-    """The application has only the access key and the CA."""
+def application(page, folder, servers):
+    """The command before a program that has only the access key and the CA."""
     text = text_of(page, LOGIN)
     create, start = (textwrap.dedent(block) for block in re.findall(r"(?m)(?:^    .*\n)+", text.partition("```")[0]))
     until_level(servers[0], 11)
     output_of(["bash", "-ec", f"unset NATS_URL\n{create}cp cluster/operator/ca.pem ."], folder, servers)
     urls = json.loads((folder / "cluster/operator/cluster.json").read_text())["servers"]
     start = re.sub(r"tls://n(\d)\.example:4222", lambda host: urls[int(host[1]) - 1], start)
+    return ["bash", "-ec", start + 'exec "$@"', "-"]
+
+
+def login(page, folder, servers):
+    start = application(page, folder, servers)
     for language in ("js", "python"):
         name, words = LANGUAGES[language]
-        (folder / name).write_text(code := code_of(text, language))
-        assert_printed(code, output_of(["bash", "-ec", start + '"$@"', "-", *words, name], folder, servers))
+        (folder / name).write_text(code := code_of(text_of(page, LOGIN), language))
+        assert_printed(code, output_of([*start, *words, name], folder, servers))
+
+
+def silent_host(language, folder, servers):
+    """With the clients' default ping interval, it would take longer than HANG_S."""
+    (name, words), (last_line, writer), log = LANGUAGES[language], WRITERS[language], folder / "writer.log"
+    start = application("key-value", folder, servers)
+    before, found, after = code_of(text_of("key-value", LOGIN), language).partition(last_line)
+    assert found
+    (folder / name).write_text(before + writer + after)
+
+    def servers_used():
+        return re.findall(r"(?m)^put through (.*)\n", log.read_text())
+
+    program = Process(["env", "-C", folder, *start, *words, name], log, env=environment(folder, servers))
+    try:
+        until(servers_used, log.read_text)
+        silent = next(server for server in servers if server.name == servers_used()[-1])
+        silent.signal(signal.SIGSTOP)
+        known = len(servers_used())
+        until(lambda: set(servers_used()[known:]) - {silent.name}, log.read_text)
+        silent.kill()
+    finally:
+        program.kill()
+        program.wait()
 
 
 def run_one(options, test, topic, where):
@@ -226,6 +277,7 @@ def main():
         (leader_gets, ("sessions",), (DECLARED,)),
         (guide, GUIDES, (ONE, THREE, INIT)),
         (login, ("key-value",), (INIT,)),
+        (silent_host, WRITERS, (INIT,)),
     ):
         for topic in names:
             for where in places:

@@ -1,4 +1,4 @@
-"""Lock files and large uploads go through nginx, configured as in the guide, while leaders are killed."""
+"""Lock files and large uploads go through nginx, configured as in the guide, while servers are killed or hang."""
 
 import contextlib
 import http.client
@@ -6,6 +6,7 @@ import io
 import os
 import re
 import shutil
+import signal
 import socket
 import ssl
 import subprocess
@@ -156,6 +157,21 @@ def nginx_repeats_a_lock_whose_server_died_after_the_commit(context):
                 servers[at].kill()
                 assert lock.result().status == 200, lock.result()
             assert proxy.request("PUT", "/one/lock", b"mine", ABSENT).status == 412
+
+
+@test(servers=(3,))
+def nginx_leaves_a_server_that_hangs(context):
+    """Its kernel still accepts the connection, so only the timeouts for sending and reading end the wait."""
+    timeouts = dict(re.findall(r"proxy_(\w+)_timeout (\d+)s;", configuration("", 1, [1, 2, 3], None)))
+    assert set(timeouts) == {"connect", "send", "read"} and max(map(int, timeouts.values())) <= 10
+    with context.start() as servers:
+        at = make_bucket(servers, "one")
+        with nginx([servers[at + step] for step in range(3)]) as proxy:
+            servers[at].signal(signal.SIGSTOP)
+            s3 = proxy.client(retries={"mode": "standard", "total_max_attempts": 5})
+            s3.put_object(Bucket="one", Key="note", Body=b"mine")
+            assert succeed(servers, "GET", "/one/note", at=at + 1).body == b"mine"
+            servers[at].kill()
 
 
 @test(servers=(1,))

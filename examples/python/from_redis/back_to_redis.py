@@ -23,11 +23,11 @@ from .redis_bucket import decode_key
 async def connect() -> Client:
     folder = os.environ.get("HOLDWATER_OPERATOR_DIR")
     if not folder:
-        return await nats.connect(os.environ["NATS_URL"].split(","))
+        return await nats.connect(os.environ["NATS_URL"].split(","), ping_interval=2)
     cluster = json.loads(Path(folder, "cluster.json").read_bytes())
     app, tls = cluster["app"], ssl.create_default_context(cafile=Path(folder, cluster["ca"]))
     return await nats.connect(
-        cluster["servers"], user=app["user"], password=app["password"], tls=tls
+        cluster["servers"], user=app["user"], password=app["password"], tls=tls, ping_interval=2
     )
 
 
