@@ -98,6 +98,27 @@ static void cut_off_leader_refuses_no_swap(void) {
     cluster_finish();
 }
 
+/* They are too large, and more than can wait one by one. */
+static void many_refusals_wait_for_a_majority(void) {
+    enum { PUBLISHES = 5100 };
+    static const Request *publishes[PUBLISHES];
+    const bool is_cut_off = pick(2);
+    begin_with(BOOK_LOG, "\"max_msg_size\":1");
+    if (is_cut_off)
+        fault_isolate(a);
+    for (unsigned i = 0; i < PUBLISHES; i++)
+        publishes[i] = client_ask(a, book, "s0.0", "large");
+    world_run(ELECTIONS_MS);
+    for (unsigned i = 0; i < PUBLISHES; i++)
+        if (client_answer_count(publishes[i]) != !is_cut_off)
+            seed_fail("publish %u has %s", i, is_cut_off ? "an unconfirmed refusal" : "no answer");
+    fault_heal(a);
+    book->storage = "\"max_msg_size\":-1";
+    watch_until_settled(SETTLE_MS);
+    must(client_scale(b, book, 3), "an update");
+    cluster_finish();
+}
+
 static void swaps_are_answered_during_a_step_down(void) {
     enum { SWAPS = 40 };
     const Request *swaps[SWAPS];
@@ -218,6 +239,7 @@ const ClusterScenario cluster_sync_scenarios[] = {
     SCENARIO(swap_waits_for_a_write_in_flight),
     SCENARIO(swap_sees_no_expired_message),
     SCENARIO(cut_off_leader_refuses_no_swap),
+    SCENARIO(many_refusals_wait_for_a_majority),
     SCENARIO(swaps_are_answered_during_a_step_down),
     SCENARIO(fast_ack_shares_the_entry_of_its_delivery),
     SCENARIO(slow_worker_has_its_deliveries_logged_at_once),

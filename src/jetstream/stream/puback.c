@@ -2,18 +2,21 @@
 
 #include <string.h>
 
-#include "base/bytes.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/call/late_answer.h"
+#include "jetstream/index/packed.h"
 #include "jetstream/message/stream_wait.h"
 #include "jetstream/stream/stream_parts.h"
+#include "journal/store_memory.h"
 #include "proto/json.h"
 
 enum { ACK_BYTES_MAX = 2 * LIMIT_NAME_BYTES + 96 };
-/* Further ones go at once, so that readers can still wait. */
+/* Further ones share a wait, so that readers can still wait. */
 enum { HELD_REFUSALS_MAX = STATE_WAITS_MAX / 2 };
+/* Beyond this, or if the memory is used up, a refused publish gets no answer. */
+enum { LATE_REFUSAL_BYTES_MAX = 16 * 1024 * 1024 };
 /* Further ones take an entry. They leave most of the room to refusals that cannot. */
 enum { EARLY_REFUSALS_MAX = HELD_REFUSALS_MAX / 10 };
 
@@ -24,8 +27,7 @@ enum { EARLY_REFUSALS_MAX = HELD_REFUSALS_MAX / 10 };
 typedef struct HeldRefusal {
     StateWait wait;
     uint64_t term;
-    Message message;
-    char bytes[];
+    Buf messages; /* subject, headers and payload of each, as packed slices */
 } HeldRefusal;
 
 char *puback_prefix(Slice stream, Slice domain, size_t *out_len) {
@@ -41,44 +43,87 @@ char *puback_prefix(Slice stream, Slice domain, size_t *out_len) {
     return text.ptr;
 }
 
-static void on_lead_confirmed(StateWait *wait, WaitEnd end) {
-    HeldRefusal *held = CONTAINER_OF(wait, HeldRefusal, wait);
-    Stream *stream = wait->stream;
+static HeldRefusal *held_new(const Stream *stream) {
+    HeldRefusal *held = mem_zalloc(sizeof *held);
+    held->term = journal_term(&stream->group);
+    return held;
+}
 
-    stream->parts->intake.held_refusals--;
-    if (end == WAIT_READY && journal_term(&stream->group) == held->term)
-        bus_publish(stream->account, held->message.subject, &held->message, NULL);
+static void held_add(HeldRefusal *held, const Message *message) {
+    packed_write_slice(&held->messages, message->subject);
+    packed_write_slice(&held->messages, message->headers);
+    packed_write_slice(&held->messages, message->payload);
+}
+
+static void held_free(HeldRefusal *held) {
+    buf_done(&held->messages);
     mem_free(held);
 }
 
-/* False: too many wait. */
-static bool hold_refusal(Stream *stream, const Message *message) {
-    if (stream->parts->intake.held_refusals == HELD_REFUSALS_MAX)
-        return false;
-    HeldRefusal *held = mem_zalloc(sizeof *held + message->subject.len + message->headers.len +
-                                   message->payload.len);
-    char *at = held->bytes;
+static void on_lead_confirmed(StateWait *wait, WaitEnd end);
 
+/* Takes held. False: too many readers wait, and it is freed. */
+static bool confirm(Stream *stream, HeldRefusal *held) {
     held->wait = (StateWait){.wanted.is_linearizable = true, .done = on_lead_confirmed};
-    held->term = journal_term(&stream->group);
-    held->message.subject = bytes_keep(&at, message->subject);
-    held->message.headers = bytes_keep(&at, message->headers);
-    held->message.payload = bytes_keep(&at, message->payload);
     if (stream_wait_for_state(stream, &held->wait, REFUSAL_WAIT_NS) != OK) {
-        mem_free(held);
+        held_free(held);
         return false;
     }
     stream->parts->intake.held_refusals++;
     return true;
 }
 
+static void on_lead_confirmed(StateWait *wait, WaitEnd end) {
+    HeldRefusal *held = CONTAINER_OF(wait, HeldRefusal, wait);
+    Stream *stream = wait->stream;
+    Intake *intake = &stream->parts->intake;
+    HeldRefusal *late = intake->late_refusals;
+    const bool leads = end == WAIT_READY && journal_term(&stream->group) == held->term;
+    Slice rest = buf_slice(&held->messages);
+    Message message = {0};
+
+    intake->held_refusals--;
+    intake->late_refusals = NULL;
+    if (late && leads)
+        (void)confirm(stream, late);
+    else if (late)
+        held_free(late);
+    while (leads && packed_read_slice(&rest, &message.subject) &&
+           packed_read_slice(&rest, &message.headers) && packed_read_slice(&rest, &message.payload))
+        bus_publish(stream->account, message.subject, &message, NULL);
+    held_free(held);
+}
+
+/* False: too many wait. */
+static bool hold_refusal(Stream *stream, const Message *message) {
+    if (stream->parts->intake.held_refusals == HELD_REFUSALS_MAX)
+        return false;
+    HeldRefusal *held = held_new(stream);
+    held_add(held, message);
+    return confirm(stream, held);
+}
+
+/* These share a confirmation, which begins when the next one has ended. */
+static void hold_late_refusal(Stream *stream, const Message *message) {
+    Intake *intake = &stream->parts->intake;
+
+    if (intake->held_refusals == 0)
+        return;
+    if (!intake->late_refusals)
+        intake->late_refusals = held_new(stream);
+    const size_t bytes = intake->late_refusals->messages.len;
+    if (bytes < LATE_REFUSAL_BYTES_MAX &&
+        bytes < journal_memory_room(stream->js->journal).for_merge)
+        held_add(intake->late_refusals, message);
+}
+
 void puback_send_bytes(Stream *stream, Slice reply, Slice headers, Slice payload) {
     Message message = {.subject = reply, .headers = headers, .payload = payload};
     /* The empty answer to a part of a batch promises nothing. */
-    if (stream->parts->intake.is_checking && stream->group.replica && payload.len &&
-        hold_refusal(stream, &message))
-        return;
-    bus_publish(stream->account, reply, &message, NULL);
+    if (!stream->parts->intake.is_checking || !stream->group.replica || payload.len == 0)
+        bus_publish(stream->account, reply, &message, NULL);
+    else if (!hold_refusal(stream, &message))
+        hold_late_refusal(stream, &message);
 }
 
 void puback_send(Stream *stream, Slice reply, uint64_t seq, bool is_duplicate) {

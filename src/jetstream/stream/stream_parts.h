@@ -64,7 +64,8 @@ typedef struct Intake {
     bool is_congested; /* somebody was told so */
     uint8_t reach;     /* a SubReach: less than the cluster after stream_withdraw */
     bool is_checking; /* a publish that has no entry yet: an answer now is not backed by a commit */
-    unsigned held_refusals; /* puback.c */
+    unsigned held_refusals;            /* puback.c */
+    struct HeldRefusal *late_refusals; /* NULL unless too many are held */
 } Intake;
 
 /* Messages that end by time (stream_expiry.c). */
