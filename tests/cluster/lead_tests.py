@@ -171,6 +171,33 @@ def publishes_between_two_leaders_wait_and_keep_their_order(context):
 
 
 @test(only_ours=True)
+def a_publish_without_a_reply_waits_for_the_next_leader_beside_a_subscriber_of_everything(context):
+    with healthy_cluster(context.binary) as cluster:
+        leader, follower = led_stream_and_follower(cluster)
+        third = next(member for member in cluster if member not in (leader, follower))
+        with follower.wire() as wire, follower.wire() as listener, leader.wire() as witness:
+            listener.sub(">")
+            listener.flush()
+            witness.sub("gone")
+            witness.flush()
+
+            def has_witness():
+                return "gone" in str([route.get("subscriptions_list") for route in follower.get("/routez?subs=1")["routes"]])
+
+            until(has_witness, "the interest of the leader's server")
+            began = time.monotonic()
+            third.signal(signal.SIGSTOP)  # no election ends meanwhile
+            leader.kill()
+            until(lambda: not has_witness(), "the loss of the link")
+            wire.pub("S", "between")
+            third.signal(signal.SIGCONT)
+            assert listener.take(lambda op: getattr(op, "subject", "") == "S").data == b"between"
+            ask(wire, "STREAM.MSG.GET.S", {"seq": 1})  # only a leader answers
+            last = store(wire, "S", "after")["seq"]
+            assert last == 12 or time.monotonic() > began + 1, "dropped before it had waited"
+
+
+@test(only_ours=True)
 def a_stream_with_very_many_subjects_stores_each_publish_once_through_updates_and_step_downs(context):
     def config(pattern):
         return json.dumps({"name": "S", "subjects": [pattern % i for i in range(5000)], "num_replicas": 3})

@@ -4,6 +4,10 @@
  * server asks there first, unless the prefix filter rules the subject out. The stream may lie in
  * another account, behind a service import.
  *
+ * Usually a request shows such a gap by finding no receiver. Just after a link was lost, the server
+ * looks before it publishes. So a message without a reply subject waits too, and a subscriber of
+ * ">" does not hide the gap.
+ *
  * A server that has just started knows neither all streams nor all subscribers, so there every
  * request without a receiver waits. */
 #include "base/hash.h"
@@ -21,6 +25,8 @@
 #define IMPATIENT_NS ((uint64_t)30 * NS_PER_S)
 /* So long the catalog is not asked again about the last subject that belongs to no stream. */
 #define PLAIN_NS ((uint64_t)1 * NS_PER_S)
+/* So long after the loss of a link, its server's streams may lack a leader. */
+#define AFTER_LOSS_NS ((uint64_t)3 * NS_PER_S)
 
 struct LeaderWait {
     Client *client;
@@ -30,6 +36,8 @@ struct LeaderWait {
     uint64_t until_ns, impatient_until_ns;
     uint64_t plain_hash, plain_until_ns;
     bool awaits_catalog;
+    bool is_unpublished;       /* other subscribers get it, even if no stream comes */
+    bool needs_named_interest; /* a subscription that begins with a wildcard is not the stream's */
 };
 
 /* To the catalog's worker and back. */
@@ -37,7 +45,7 @@ typedef struct Question {
     Mail mail;
     Clients *clients;
     uint64_t cid;
-    bool expects_leader;
+    bool expects_leader, has_wildcard;
     size_t account, subject_len;
     char subject[];
 } Question;
@@ -47,7 +55,7 @@ static uint64_t wait_end_ns(const Worker *home) {
 }
 
 static void refuse(Client *client, const Message *message) {
-    if (client->wants_no_responders)
+    if (client->wants_no_responders && message->reply.len)
         client_send_no_responders(client, message->subject, message->reply);
 }
 
@@ -57,6 +65,27 @@ static void end(LeaderWait *wait, bool is_taken) {
     buf_done(&wait->bytes);
     if (client_is_open(wait->client))
         conn_resume_reading(&wait->client->conn, PAUSE_LEADER);
+}
+
+static void publish(LeaderWait *wait) {
+    Client *client = wait->client;
+    const Message message = wait->message;
+    /* A delivery to the client itself may close it, which frees the wait. */
+    Buf bytes = wait->bytes;
+
+    wait->bytes = (Buf){0};
+    const bool is_taken =
+        bus_publish(client->account, message.subject, &message, &client->port) > 0;
+    if (client_is_open(client))
+        end(wait, is_taken);
+    buf_done(&bytes);
+}
+
+static void give_up(LeaderWait *wait) {
+    if (wait->is_unpublished)
+        publish(wait);
+    else
+        end(wait, false);
 }
 
 static void ask_catalog(Client *client, Destination to);
@@ -69,19 +98,13 @@ static void look(Timer *timer) {
     LeaderWait *wait = CONTAINER_OF(timer, LeaderWait, timer);
     Client *client = wait->client;
     Worker *home = client->clients->home;
-    Message message = wait->message;
-    const Destination to = account_follow_services(client->account, message.subject);
+    const Destination to = account_follow_services(client->account, wait->message.subject);
 
     if (to.subject.len == 0) { /* a reload has changed the imports */
-        end(wait, false);
-    } else if (bus_has_interest(to.account, to.subject)) {
-        /* A delivery to the client itself may close it, which frees the wait. */
-        Buf bytes = wait->bytes;
-        wait->bytes = (Buf){0};
-        bool is_taken = bus_publish(client->account, message.subject, &message, &client->port) > 0;
-        if (client_is_open(client))
-            end(wait, is_taken);
-        buf_done(&bytes);
+        give_up(wait);
+    } else if (wait->needs_named_interest ? bus_has_named_interest(to.account, to.subject)
+                                          : bus_has_interest(to.account, to.subject)) {
+        publish(wait);
     } else if (wait->awaits_catalog && !awaits_catalog(home)) {
         wait->awaits_catalog = false;
         ask_catalog(client, to);
@@ -89,7 +112,7 @@ static void look(Timer *timer) {
         timer_set(home, timer, home->now_ns + LOOK_NS);
     } else {
         wait->impatient_until_ns = home->now_ns + IMPATIENT_NS;
-        end(wait, false);
+        give_up(wait);
     }
 }
 
@@ -100,23 +123,26 @@ static void on_answer(Worker *here, Mail *mail) {
 
     if (wait && question->expects_leader) {
         wait->until_ns = wait_end_ns(here);
+        wait->needs_named_interest = wait->is_unpublished && !question->has_wildcard;
         look(&wait->timer);
     } else if (wait) {
         wait->plain_hash = hash_slice(wait->message.subject);
         wait->plain_until_ns = here->now_ns + PLAIN_NS;
-        end(wait, false);
+        give_up(wait);
     }
     mem_free(question);
 }
 
 static void on_question(Worker *here, Mail *mail) {
     Question *question = CONTAINER_OF(mail, Question, mail);
+    const Slice account = account_name(bus_account(here->bus, question->account));
+    const Slice subject = slice_from(question->subject, question->subject_len);
 
-    question->expects_leader =
-        here->jetstream &&
-        catalog_expects_leader(here->jetstream->catalog,
-                               account_name(bus_account(here->bus, question->account)),
-                               slice_from(question->subject, question->subject_len));
+    if (here->jetstream) {
+        const Catalog *catalog = here->jetstream->catalog;
+        question->expects_leader = catalog_expects_leader(catalog, account, subject);
+        question->has_wildcard = catalog_has_wildcard_for(catalog, account, subject);
+    }
     mail->arrive = on_answer;
     worker_post(here, question->clients->home, mail);
 }
@@ -166,12 +192,7 @@ static void keep(LeaderWait *wait, const Message *message) {
     }
 }
 
-void client_on_unanswered(Client *client, const Message *message) {
-    const Destination to = account_follow_services(client->account, message->subject);
-    if (!may_wait(client, message, to)) {
-        refuse(client, message);
-        return;
-    }
+static void begin(Client *client, const Message *message, Destination to, bool is_unpublished) {
     if (!client->leader_wait) {
         client->leader_wait = mem_zalloc(sizeof *client->leader_wait);
         client->leader_wait->client = client;
@@ -182,12 +203,34 @@ void client_on_unanswered(Client *client, const Message *message) {
 
     keep(wait, message);
     conn_pause_reading(&client->conn, PAUSE_LEADER);
+    wait->is_unpublished = is_unpublished;
+    wait->needs_named_interest = false;
     wait->awaits_catalog = awaits_catalog(home);
     wait->until_ns = wait_end_ns(home);
     if (wait->awaits_catalog)
         timer_set(home, &wait->timer, home->now_ns + LOOK_NS);
     else
         ask_catalog(client, to);
+}
+
+void client_on_unanswered(Client *client, const Message *message) {
+    const Destination to = account_follow_services(client->account, message->subject);
+    if (may_wait(client, message, to))
+        begin(client, message, to, false);
+    else
+        refuse(client, message);
+}
+
+bool client_holds_for_leader(Client *client, const Message *message) {
+    const Worker *home = client->clients->home;
+
+    if (home->now_ns - account_lost_ns(client->account) >= AFTER_LOSS_NS || awaits_catalog(home))
+        return false;
+    const Destination to = account_follow_services(client->account, message->subject);
+    if (!may_wait(client, message, to) || bus_has_named_interest(to.account, to.subject))
+        return false;
+    begin(client, message, to, true);
+    return true;
 }
 
 void client_forget_leader_wait(Client *client) {

@@ -75,6 +75,9 @@ void client_publish(Client *client, const NatsOp *op) {
         message.headers = trace_switch_off(op->header, clients->home->turn);
     if (__builtin_expect(op->header.len && client->user->permissions, 0) && op != &of_key)
         message.headers = extensions_check_headers(&client->port, to, message.headers);
+    if (__builtin_expect(account_lost_ns(client->account) != 0, 0) &&
+        client_holds_for_leader(client, &message))
+        return;
     size_t receivers = bus_publish(client->account, to, &message, &client->port);
     if (__builtin_expect(message.trace != NULL, 0))
         trace_release(message.trace);
