@@ -143,6 +143,7 @@ static Sent send_one(Consumer *consumer, const StoredMsg *msg, PendingEntry *ent
         has_pin = priority_on_serve(consumer, request, &pin);
     }
     pacing_sent(consumer, msg, delivery.bytes, is_new);
+    const bool ends_listing = consumer->listing && delivery.num_pending == 0;
     note_delivered(consumer, msg, entry);
     *out_bytes += delivery.bytes;
     if (request) {
@@ -158,6 +159,8 @@ static Sent send_one(Consumer *consumer, const StoredMsg *msg, PendingEntry *ent
             (void)hosting_skip_numbers(consumer);
         /* flow control counts the subject that it goes to, not the stored one */
         push_sent(consumer, delivery.bytes - msg->subject.len + to.len);
+        if (ends_listing && listing_may_take_updates(consumer))
+            push_await_answer(consumer);
     }
     return SENT_ONE;
 }

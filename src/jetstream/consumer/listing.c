@@ -49,6 +49,12 @@ bool listing_may_end_at_heartbeat(const Consumer *consumer) {
            consumer_is_watcher(consumer);
 }
 
+bool listing_may_take_updates(const Consumer *consumer) {
+    return listing_may_end_at_heartbeat(consumer) &&
+           (consumer_config(consumer)->headers_only ||
+            bucket_is_object_stream(stream_name(consumer_stream(consumer))));
+}
+
 static void charge(Listing *listing, uint64_t bytes) {
     (void)atomic_count_add(&kept_bytes, bytes - listing->charged);
     listing->charged = bytes;

@@ -206,6 +206,21 @@ static void nats_js_gets_no_heartbeat_before_the_end(void **state) {
     }
 }
 
+static void nats_js_gets_no_update_with_the_end_of_its_keys(void **state) {
+    (void)state;
+    begin(1);
+    store("a");
+    assert_int_equal(watch("{" ORDERED "," LASTS ",\"headers_only\":true}"), 1);
+    put("s.a", "yy");
+    rig_sub(rig, "d");
+    const char *trace = rig_trace(rig);
+    assert_non_null(strstr(trace, "d s.a 1.1.1.0 {Nats-Msg-Size: 1}\nd 100 FlowControl Request"));
+    assert_null(strstr(trace, "1.2.2.0"));
+    rig_flow_reply(rig, "W", "");
+    sent("d s.a 1.2.2.0 {Nats-Msg-Size: 2}\n");
+    rig_free(rig);
+}
+
 /* ---- random writes beside a client that reads a few messages at a time ---- */
 
 enum { KEYS = 24, SEEDS = 150, WRITES_MAX = 512 };
@@ -328,6 +343,7 @@ int main(void) {
         cmocka_unit_test(a_purge_of_one_key_passes_no_other),
         cmocka_unit_test(nothing_stays_pinned),
         cmocka_unit_test(nats_js_gets_no_heartbeat_before_the_end),
+        cmocka_unit_test(nats_js_gets_no_update_with_the_end_of_its_keys),
         cmocka_unit_test(every_key_comes_before_the_end_of_a_slow_listing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -152,6 +152,13 @@ static void ask(Consumer *consumer) {
     send_request(consumer);
 }
 
+void push_await_answer(Consumer *consumer) {
+    Push *push = consumer->push;
+    push->out_bytes = push->window_bytes + 1;
+    push->is_asking = false;
+    ask(consumer);
+}
+
 static bool header_u64(Slice headers, Slice name, uint64_t *out_value) {
     Slice text;
     return headers.len && header_get(headers, name, &text) &&

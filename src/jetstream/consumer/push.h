@@ -42,5 +42,8 @@ static inline Slice push_subject(const Consumer *consumer) {
 bool push_may_send(Consumer *consumer);
 /* After a message: asks for an answer when more than half of the window is out. */
 void push_sent(Consumer *consumer, size_t bytes);
+/* It has flow control. Nothing more goes out until the client has answered for all that was sent.
+ */
+void push_await_answer(Consumer *consumer);
 /* Heartbeat when due; when it is due next, 0 = never. */
 uint64_t push_tick(Consumer *consumer, uint64_t now_ns);
