@@ -7,8 +7,8 @@
 typedef struct Permit {
     Link link; /* oldest first */
     uint64_t used, since_ns;
-    size_t len;
-    char subject[];
+    uint32_t len, subscription_len;
+    char subject[]; /* and behind it that of the subscription */
 } Permit;
 
 struct Responses {
@@ -34,10 +34,14 @@ static Slice subject_of(const Permit *permit) {
     return slice_from(permit->subject, permit->len);
 }
 
+static Slice subscription_of(const Permit *permit) {
+    return slice_from(permit->subject + permit->len, permit->subscription_len);
+}
+
 static void drop(Responses *responses, Permit *permit) {
     map_remove(&responses->by_subject, subject_of(permit));
     list_remove(&permit->link);
-    responses->subject_bytes -= permit->len;
+    responses->subject_bytes -= permit->len + permit->subscription_len;
     mem_free(permit);
 }
 
@@ -55,8 +59,15 @@ static bool is_expired(const Responses *responses, const Permit *permit, uint64_
 }
 
 void responses_permit(Responses *responses, Slice reply, uint64_t now_ns) {
+    responses_permit_via(responses, reply, (Slice){0}, now_ns);
+}
+
+void responses_permit_via(Responses *responses, Slice reply, Slice subscription, uint64_t now_ns) {
+    const size_t bytes = reply.len + subscription.len;
     Permit *permit = map_get(&responses->by_subject, reply);
-    if (permit) {
+    if (permit && subscription.len && !slice_equal(subscription, subscription_of(permit))) {
+        drop(responses, permit);
+    } else if (permit) {
         permit->used = 0;
         permit->since_ns = now_ns;
         list_remove(&permit->link);
@@ -66,18 +77,26 @@ void responses_permit(Responses *responses, Slice reply, uint64_t now_ns) {
     while (!list_is_empty(&responses->by_age)) {
         Permit *oldest = CONTAINER_OF(responses->by_age.next, Permit, link);
         bool has_room = responses->by_subject.len < RESPONSES_MAX &&
-                        responses->subject_bytes + reply.len <= RESPONSES_SUBJECT_BYTES_MAX;
+                        responses->subject_bytes + bytes <= RESPONSES_SUBJECT_BYTES_MAX;
         if (has_room && !is_expired(responses, oldest, now_ns))
             break;
         drop(responses, oldest);
     }
-    permit = mem_zalloc(sizeof *permit + reply.len);
+    permit = mem_zalloc(sizeof *permit + bytes);
     memcpy(permit->subject, reply.ptr, reply.len);
-    permit->len = reply.len;
-    responses->subject_bytes += reply.len;
+    if (subscription.len)
+        memcpy(permit->subject + reply.len, subscription.ptr, subscription.len);
+    permit->len = (uint32_t)reply.len;
+    permit->subscription_len = (uint32_t)subscription.len;
+    responses->subject_bytes += bytes;
     permit->since_ns = now_ns;
     list_push_back(&responses->by_age, &permit->link);
     map_put(&responses->by_subject, subject_of(permit), permit);
+}
+
+Slice responses_subscription_of(const Responses *responses, Slice reply) {
+    const Permit *permit = map_get(&responses->by_subject, reply);
+    return permit ? subscription_of(permit) : (Slice){0};
 }
 
 bool responses_use(Responses *responses, Slice subject, uint64_t now_ns) {

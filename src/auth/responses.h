@@ -22,6 +22,11 @@ void responses_free(Responses *responses);
 /* A message with that reply was delivered. A repeated one starts anew. */
 void responses_permit(Responses *responses, Slice reply, uint64_t now_ns);
 
+/* As responses_permit, and it remembers the subject of the subscription that got the message. */
+void responses_permit_via(Responses *responses, Slice reply, Slice subscription, uint64_t now_ns);
+/* That subject, until the next change of responses. Empty: none is known. */
+Slice responses_subscription_of(const Responses *responses, Slice reply);
+
 /* Whether a message to that subject is permitted; counts it. */
 bool responses_use(Responses *responses, Slice subject, uint64_t now_ns);
 /* The same, and the permit for an inbox starts anew, so that a service can go on sending parts. Any

@@ -444,6 +444,25 @@ def a_refusal_has_the_form_that_its_caller_takes_for_an_error(context):
 
 
 @test(only_ours=True)
+def the_answers_of_a_service_end_with_the_grant_that_brought_the_request(context):
+    with healthy_cluster(context.binary) as cluster:
+        n1 = cluster["n1"]
+        until_level(n1, 11)
+        with log_in(n1, key(n1, "create service --sub kept --sub taken")) as service, n1.wire() as caller:
+            service.sub("kept"), service.sub("taken"), service.flush()
+            replies = {}
+            for subject in "taken", "kept":
+                caller.pub(subject, "request", caller.new_inbox())
+                replies[subject] = service.take(is_message).reply
+            key(n1, "update service --sub kept")
+            service.take(lambda op: isinstance(op, str) and 'Subscription to "taken"' in op)
+            for subject, reply in replies.items():
+                service.pub(reply, subject)
+            assert caller.take(is_message).data == b"kept"
+            assert "Permissions Violation for Publish" in service.take(lambda op: isinstance(op, str) and op.startswith("-ERR"))
+
+
+@test(only_ours=True)
 def a_service_answers_in_parts_and_a_key_reaches_its_own_inbox(context):
     with filled_cluster(context) as (cluster, admin):
         n1, n2, n3 = cluster

@@ -143,7 +143,9 @@ static bool may_answer(const Client *client, const Sub *sub, Slice reply) {
 
 static void after_delivery(Client *client, Sub *sub, const Message *message) {
     if (client->responses && may_answer(client, sub, message->reply))
-        responses_permit(client->responses, message->reply, client->clients->home->now_ns);
+        responses_permit_via(client->responses, message->reply,
+                             sub->cookie == SUB_OF_KEY ? sub_subject(sub) : (Slice){0},
+                             client->clients->home->now_ns);
     if (sub->max && sub->delivered >= sub->max)
         client_remove_sub(client, sub);
 }

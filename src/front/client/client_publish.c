@@ -160,9 +160,18 @@ static bool may_always_publish(const Client *client, Slice subject) {
            (!client->user->permissions || is_in_permissions(client, subject));
 }
 
+/* The answers of a stored key end with the grant by which it got the request. */
+static bool may_use_responses(const Client *client, Slice subject) {
+    if (!client->responses || is_reserved_subject(client, subject))
+        return false;
+    const Slice subscription =
+        client->user->key ? responses_subscription_of(client->responses, subject) : (Slice){0};
+    return subscription.len == 0 || client_is_permitted(client, subscription, (Slice){0});
+}
+
 static bool may_publish(Client *client, Slice subject) {
     return may_always_publish(client, subject) ||
-           (client->responses && !is_reserved_subject(client, subject) &&
+           (may_use_responses(client, subject) &&
             responses_use(client->responses, subject, client->clients->home->now_ns));
 }
 
@@ -232,7 +241,7 @@ static bool is_permitted(Client *client, const NatsOp *op, Slice to,
 }
 
 static bool key_may_answer(Client *client, Slice subject) {
-    return client->responses && !is_reserved_subject(client, subject) &&
+    return may_use_responses(client, subject) &&
            responses_use_for_part(client->responses, subject, client->clients->home->now_ns);
 }
 
