@@ -48,11 +48,44 @@ Slice restriction_check_expected(Worker *home, Slice value, Slice stream) {
     return restriction_lack(home, key, stream, (unsigned)access);
 }
 
-bool restriction_removes_other_subjects(Slice headers) {
-    Slice value;
+static const Slice ROLLUP = LIT("Nats-Rollup"), SCHEDULER = LIT("Nats-Scheduler"),
+                   EXPECTED_STREAM = LIT("Nats-Expected-Stream");
 
-    return header_get(headers, LIT("Nats-Scheduler"), &value) ||
-           (header_get(headers, LIT("Nats-Rollup"), &value) && !slice_equal(value, LIT("sub")));
+static bool rolls_up_all(Slice headers) {
+    Slice value;
+    return header_get(headers, ROLLUP, &value) && !slice_equal_ignoring_case(value, LIT("sub"));
+}
+
+bool restriction_removes_other_subjects(Slice headers) {
+    return header_get(headers, SCHEDULER, &(Slice){0}) || rolls_up_all(headers);
+}
+
+bool restriction_is_removing_header(Slice headers, Slice name) {
+    return slice_equal(name, SCHEDULER) || slice_equal(name, LIT("Nats-Schedule-Next")) ||
+           (slice_equal(name, ROLLUP) && rolls_up_all(headers));
+}
+
+bool restriction_is_confined(Slice headers) {
+    return header_get(headers, RESTRICT_TO_HERE, &(Slice){0});
+}
+
+static bool is_confining(Slice name, void *cookie) {
+    (void)cookie;
+    return slice_equal(name, EXPECTED_STREAM) || slice_equal(name, RESTRICT_TO_HERE);
+}
+
+/* A stream that the sender expects stays, so that a wrong one is still refused. */
+Slice restriction_confine(Arena *arena, Slice headers, Slice stream) {
+    Buf text = {0};
+
+    (void)header_get(headers, EXPECTED_STREAM, &stream);
+    header_copy_open(&text, headers, is_confining, NULL);
+    header_append(&text, RESTRICT_TO_HERE, LIT("1"));
+    header_append(&text, EXPECTED_STREAM, stream);
+    header_end(&text);
+    const Slice confined = arena_copy(arena, buf_slice(&text));
+    buf_done(&text);
+    return confined;
 }
 
 static void write_status(Buf *out, Slice start, Slice why) {

@@ -12,6 +12,14 @@
 /* Value: "=" and sorted names, each behind a space. A list has only these streams. */
 #define RESTRICT_TO_STREAMS LIT("HW-Only-Streams")
 
+/* On a message whose headers remove other subjects: they do so only in the stream that the key
+ * wrote to, and in its mirrors. The message is stored with this header, and with that stream in
+ * Nats-Expected-Stream. So any other stream refuses it as a republish or as a consumer's delivery,
+ * and a source copies it without those headers. On a transaction, it holds for each operation. */
+#define RESTRICT_TO_HERE LIT("HW-Only-Here")
+/* A whole block of headers with nothing else. */
+#define RESTRICT_TO_HERE_ALONE LIT("NATS/1.0\r\nHW-Only-Here: 1\r\n\r\n")
+
 /* A publish whose headers need access to a stream, which its subject does not name, gets this value
  * of Nats-Expected-Stream: "HW-Only KEY ACCESS STREAM...". The stream that takes it checks that it
  * is listed, and removes the header. The value is no name, so a server that does not know it, such
@@ -37,10 +45,14 @@ static inline bool restriction_is_expected(Slice value) {
 /* What the key lacks to publish to that stream, for the turn. Empty: nothing. */
 Slice restriction_check_expected(Worker *home, Slice value, Slice stream);
 
-/* Whether a message with these headers removes messages of other subjects than its own. It would do
- * so too in a stream that takes it as a republish. So it is stored with the name of its stream in
- * Nats-Expected-Stream, and any other refuses it. */
+/* Whether a message with these headers removes messages of other subjects than its own. */
 bool restriction_removes_other_subjects(Slice headers);
+/* Whether the line of that name in headers takes part in such a removal. */
+bool restriction_is_removing_header(Slice headers, Slice name);
+/* Whether headers has RESTRICT_TO_HERE. */
+bool restriction_is_confined(Slice headers);
+/* The headers of a message for that stream with RESTRICT_TO_HERE, in arena. */
+Slice restriction_confine(Arena *arena, Slice headers, Slice stream);
 
 /* Appends the headers of an answer that has no payload. is_for_read: to a pull or a direct get,
  * which get 403. For any other request, clients know only "no responders" as an error. */

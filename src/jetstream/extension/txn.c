@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/call/call.h"
+#include "jetstream/call/restriction.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/catalog/route/call_route.h"
 #include "jetstream/extension/txn_cluster.h"
@@ -392,6 +393,8 @@ static void run_in_cluster(ApiCall *call) {
                                    call->reply, call->body);
     named->hops = call->hops;
     named->author = call->author;
+    if (restriction_is_confined(call->headers))
+        named->headers = RESTRICT_TO_HERE_ALONE;
     api_drop(call);
     run_at_catalog(named);
 }

@@ -2,6 +2,7 @@
 #include "jetstream/call/call.h"
 #include "jetstream/call/misspelt_fields.h"
 #include "jetstream/call/misspelt_headers.h"
+#include "jetstream/call/restriction.h"
 #include "jetstream/extension/txn.h"
 #include "proto/base64.h"
 #include "proto/bucket.h"
@@ -192,6 +193,9 @@ bool txn_request_read(ApiCall *call, Arena *arena, TxnRequest *out_request) {
         TxnOp *op = &request.ops[i];
         *op = (TxnOp){.number = i};
         const char *wrong = read_op(arena, &body.ops[i], op, &request.streams[i]);
+        if (!wrong && restriction_is_confined(call->headers) &&
+            restriction_removes_other_subjects(op->headers))
+            op->headers = restriction_confine(arena, op->headers, request.streams[i]);
         bytes += op->subject.len + op->headers.len + op->payload.len + RECORD_HEADER_BYTES;
         if (!wrong && bytes > TXN_BYTES_MAX)
             wrong = "too many bytes";

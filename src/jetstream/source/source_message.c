@@ -1,6 +1,7 @@
 /* Handles what an origin's consumer sends: messages, heartbeats and flow control requests. */
 #include "base/hash.h"
 #include "base/log.h"
+#include "jetstream/call/restriction.h"
 #include "jetstream/consumer/touch_feed.h"
 #include "jetstream/source/mirror_direct.h"
 #include "jetstream/source/source_origin.h"
@@ -8,6 +9,7 @@
 #include "jetstream/stream/purge/delete_marker.h"
 #include "jetstream/stream/stream_author.h"
 #include "jetstream/stream/stream_group.h"
+#include "jetstream/stream/subject_mapping.h"
 #include "jetstream/stream/usage.h"
 #include "journal/store_space.h"
 #include "proto/headers.h"
@@ -44,11 +46,24 @@ static bool parse_ack(Slice reply, Delivered *out_delivered) {
     return true;
 }
 
+typedef struct CopiedHeaders {
+    Slice block;
+    bool is_for_mirror, is_confined; /* RESTRICT_TO_HERE */
+} CopiedHeaders;
+
 static bool is_dropped(Slice name, void *cookie) {
-    const SourceOrigin *source = cookie;
-    return slice_starts_with(name, LIT("Nats-Expected-")) ||
-           slice_starts_with(name, LIT("Nats-Batch-")) ||
-           (!source->is_mirror && slice_equal(name, LIT("Nats-Stream-Source")));
+    const CopiedHeaders *copied = cookie;
+
+    if (slice_starts_with(name, LIT("Nats-Batch-")))
+        return true;
+    if (slice_starts_with(name, LIT("Nats-Expected-")))
+        return !(copied->is_for_mirror && copied->is_confined &&
+                 slice_equal(name, LIT("Nats-Expected-Stream")));
+    if (copied->is_for_mirror)
+        return false;
+    return slice_equal(name, LIT("Nats-Stream-Source")) ||
+           (copied->is_confined && (slice_equal(name, RESTRICT_TO_HERE) ||
+                                    restriction_is_removing_header(copied->block, name)));
 }
 
 static bool has_dropped(Slice headers) {
@@ -77,8 +92,10 @@ static Slice make_headers(SourceOrigin *source, const Message *message, uint64_t
     Buf *out = &source->sources->headers;
     if (source->is_mirror && !has_dropped(message->headers))
         return message->headers;
+    CopiedHeaders copied = {message->headers, source->is_mirror,
+                            restriction_is_confined(message->headers)};
     buf_clear(out);
-    header_copy_open(out, message->headers, is_dropped, source);
+    header_copy_open(out, message->headers, is_dropped, &copied);
     if (!source->is_mirror)
         write_source_header(source, message, sseq, out);
     else if (slice_equal(buf_slice(out), LIT("NATS/1.0\r\n")))
@@ -91,7 +108,8 @@ Slice source_make_subject(SourceOrigin *source, Slice subject) {
     Buf *out = &source->sources->subject;
     for (size_t i = 0; i < source->transform_count; i++) {
         buf_clear(out);
-        if (transform_apply(source->transforms[i], subject, &source_home(source)->rand, out)) {
+        if (subject_mapping_apply(source->transforms[i], subject, &source_home(source)->rand,
+                                  out)) {
             subject = buf_slice(out);
             break;
         }

@@ -5,6 +5,7 @@
 #include "jetstream/message/stream_wait.h"
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/stream_subscriptions.h"
+#include "jetstream/stream/subject_mapping.h"
 #include "proto/headers.h"
 
 enum {
@@ -28,8 +29,8 @@ static bool keeps_subjects(const StreamConfig *config) {
 static void send(Stream *stream, const StoredMsg *msg, uint64_t last_seq) {
     StreamParts *parts = stream->parts;
     Buf to = {0}, headers = {0}, time = {0};
-    if (!transform_apply(parts->republish.transform, msg->subject, &stream->group.home->rand,
-                         &to) ||
+    if (!subject_mapping_apply(parts->republish.transform, msg->subject, &stream->group.home->rand,
+                               &to) ||
         to.len == 0 || to.len > TRANSFORM_BYTES_MAX ||
         (slice_equal(buf_slice(&to), msg->subject) && keeps_subjects(stream->config))) {
         buf_done(&to);

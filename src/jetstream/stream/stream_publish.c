@@ -16,6 +16,7 @@
 #include "jetstream/stream/stream_author.h"
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/sub_set.h"
+#include "jetstream/stream/subject_mapping.h"
 #include "jetstream/stream/update_race.h"
 #include "jetstream/stream/usage.h"
 #include "journal/group_share.h"
@@ -76,8 +77,8 @@ Slice stream_transformed(Stream *stream, Slice subject) {
     if (!stream->parts->intake.transform)
         return subject;
     Buf text = {0};
-    bool applies =
-        transform_apply(stream->parts->intake.transform, subject, &stream->group.home->rand, &text);
+    bool applies = subject_mapping_apply(stream->parts->intake.transform, subject,
+                                         &stream->group.home->rand, &text);
     Slice result = applies ? arena_copy(turn_of(stream), buf_slice(&text)) : subject;
     buf_done(&text);
     return result;
@@ -333,7 +334,7 @@ static const Message *lift_restriction(Stream *stream, const Message *message, S
     Message *lifted = arena_alloc(turn_of(stream), sizeof *lifted);
     *lifted = *message;
     header_copy_with_status(&text, message->headers, is_expected_stream, NULL);
-    if (stream->config->has_republish && restriction_removes_other_subjects(message->headers))
+    if (restriction_removes_other_subjects(message->headers))
         header_append(&text, LIT("Nats-Expected-Stream"), stream_name(stream));
     header_end(&text);
     lifted->headers = arena_copy(turn_of(stream), buf_slice(&text));

@@ -57,6 +57,7 @@ static const HeaderRule RULES[] = {
     {RESTRICT_TO_OWNER, SPEAKS_FOR_SERVER},
     {RESTRICT_TO_UNCHANGED, SPEAKS_FOR_SERVER},
     {RESTRICT_TO_STREAMS, SPEAKS_FOR_SERVER},
+    {RESTRICT_TO_HERE, SPEAKS_FOR_SERVER},
 };
 
 static const Slice LEASE_BIND = LIT("HW-Lease-Bind"), EXPECTED_STREAM = LIT("Nats-Expected-Stream");
@@ -146,10 +147,6 @@ static bool restrict_to_streams(KeyPublish *publish) {
     return fits;
 }
 
-static bool is_put(const KeyPublish *publish) {
-    return publish->target.stream.len && !slice_starts_with(publish->subject, LIT("$JS."));
-}
-
 static bool is_named(Slice name, void *wanted) {
     return slice_equal(name, *(const Slice *)wanted);
 }
@@ -168,7 +165,8 @@ static void remove_headers(KeyPublish *publish, bool (*is_removed)(Slice name, v
 static Slice take_expected_stream(KeyPublish *publish) {
     Slice name = EXPECTED_STREAM, stream = {0};
 
-    if (header_get(publish->headers, name, &stream) && restriction_is_expected(stream)) {
+    if (header_get(publish->headers, name, &stream) &&
+        (restriction_is_expected(stream) || restriction_is_confined(publish->headers))) {
         remove_headers(publish, is_named, &name); /* a subscriber passes on a key's message */
         return (Slice){0};
     }
@@ -198,8 +196,11 @@ bool key_check_headers(KeyPublish *publish) {
     if (header_get(headers, LEASE_BIND, &value))
         key_set_header(publish, LEASE_BIND,
                        key_rights_move_inbox(publish->rights, value, publish->home->turn));
-    if (is_put(publish) && expected.len == 0 && restriction_removes_other_subjects(headers))
-        return expect_stream(publish, stream);
+    if (restriction_removes_other_subjects(headers)) {
+        key_set_header(publish, RESTRICT_TO_HERE, LIT("1"));
+        if (stream.len)
+            return expect_stream(publish, expected.len ? expected : stream);
+    }
     return publish->stream_access == 0 || restrict_to_streams(publish);
 }
 

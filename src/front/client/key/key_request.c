@@ -178,9 +178,15 @@ static bool check_operation(KeyPublish *publish, const Body *op) {
 }
 
 static bool check_transaction(KeyPublish *publish, const Body *body) {
-    for (size_t i = 0; i < body->op_count; i++)
+    bool has_headers = false;
+
+    for (size_t i = 0; i < body->op_count; i++) {
         if (!check_operation(publish, &body->ops[i]))
             return false;
+        has_headers |= body->ops[i].header_count > 0;
+    }
+    if (has_headers)
+        key_set_header(publish, RESTRICT_TO_HERE, LIT("1"));
     return true;
 }
 

@@ -1,0 +1,14 @@
+/* The subject transforms of streams, sources and republishes. */
+#pragma once
+
+#include "proto/subject.h"
+#include "proto/transform.h"
+
+/* As transform_apply, for an empty out. A transform that would cut a wildcard out of a literal
+ * subject, as split does with "a-*", does not apply: a rollup of the result would remove all
+ * subjects that match it. */
+static inline bool subject_mapping_apply(const Transform *transform, Slice subject, Rand *rand,
+                                         Buf *out) {
+    return transform_apply(transform, subject, rand, out) &&
+           (!subject_has_wildcard(buf_slice(out)) || subject_has_wildcard(subject));
+}
