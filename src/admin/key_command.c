@@ -393,13 +393,21 @@ static bool is_enforced(const json_t *result) {
 }
 
 static void print_unconfirmed(FILE *to, const json_t *result) {
-    const json_t *servers = json_object_get(result, "unconfirmed");
+    const json_t *servers = json_object_get(result, "unconfirmed"),
+                 *removed = json_object_get(result, "removed");
 
     for (size_t i = 0; i < json_array_size(servers); i++)
         (void)fprintf(
             to, "Server %s has not confirmed it. If it is running, it %s until it has caught up.\n",
             json_string_value(json_array_get(servers, i)),
             is_enforced(result) ? "refuses all stored keys" : "may still accept the key as it was");
+    for (size_t i = 0; i < json_array_size(removed); i++) {
+        const char *name = json_string_value(json_array_get(removed, i));
+        (void)fprintf(to,
+                      "%s was removed while it did not answer. Once it is stopped for good, run "
+                      "`holdwater give-up --lost-server %s`.\n",
+                      name, name);
+    }
 }
 
 /* Returns key, which may be NULL. */
@@ -476,9 +484,10 @@ static json_t *revoke_key(KeyCommand *command) {
         explain_failure(command, "The key may still work: run this again");
     if (!answer)
         return NULL;
-    return json_pack("{sssssO*sbsO*}", "name", text_of(key, "name"), "access_key",
+    return json_pack("{sssssO*sO*sbsO*}", "name", text_of(key, "name"), "access_key",
                      text_of(key, "access_key"), "unconfirmed",
-                     json_object_get(answer, "unconfirmed"), "enforced", is_enforced(answer),
+                     json_object_get(answer, "unconfirmed"), "removed",
+                     json_object_get(answer, "removed"), "enforced", is_enforced(answer),
                      "warnings", json_object_get(key, "warnings"));
 }
 

@@ -8,6 +8,7 @@ from failover_tests import fail_over, until_copied, until_unreachable
 from key_application import ROOT, WITHOUT_QUORUM, run_application
 from mqtt_wire import MqttWire, device, mqtt_block, mqtt_port
 from regions import SuperCluster
+from replicas import administer, as_operator
 from rig import ask, healthy_cluster, store
 from run import test
 from server import until
@@ -103,6 +104,29 @@ def a_revocation_does_not_count_on_a_server_whose_setting_is_unknown(context):
             ask(wire, "HW.S3KEY.LIST", {})
         done = run_key(n1, "revoke second")
         assert done.returncode == 1 and "n3 has not confirmed it. If it is running, it may still accept" in done.stdout, done
+
+
+@test(only_ours=True)
+def changes_of_keys_name_a_server_that_was_removed_while_silent_until_it_is_given_up(context):
+    with healthy_cluster(context.binary, room=WITHOUT_QUORUM) as cluster:
+        n1, n2, n3 = cluster
+        until_level(n1, 11)
+        assert_logins([n3], [key(n1, "create old --sub a")], [])
+        n3.kill()
+        until(lambda: [each["state"] for each in n1.get("/clusterz")["cluster"]["servers"] if each["name"] == "n3"] == ["offline"])
+        with n1.wire(**SYSTEM) as system:
+            ask(system, "SERVER.REMOVE", {"peer": "n3"}, lambda answer: answer.get("error", {}).get("err_code") == 10044)
+        key(n1, "create new --sub a")
+        for member in n1, n2:  # they read the removal from a checkpoint
+            member.stop()
+        for member in n1, n2:
+            member.start()
+        administer(n1, "HW.S3KEY.LIST", {})
+        done = run_key(n1, "rotate old --keep 0")
+        assert done.returncode == 1 and "n3 has not confirmed" in done.stderr and "give-up --lost-server n3" in done.stderr, done
+        assert key(n1, "revoke new")["unconfirmed"] == []
+        as_operator(n1, "give-up", "--lost-server", "n3", "--force")
+        assert key(n1, "revoke old")["unconfirmed"] == []
 
 
 @test(only_ours=True)

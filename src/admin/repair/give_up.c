@@ -1,5 +1,5 @@
 /* holdwater give-up: ends the wait for a server, by STREAM.PEER.REMOVE for one stream, or by
- * SERVER.REMOVE for a server of a region that was lost. */
+ * SERVER.REMOVE for a server that was lost with its region, or removed while it was silent. */
 #include <string.h>
 
 #include "admin/repair/repair.h"

@@ -3,6 +3,7 @@
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "io/round.h"
+#include "jetstream/catalog/keys/catalog_keys.h"
 #include "jetstream/catalog/keys/key_cache.h"
 #include "jetstream/catalog/route/remote_ask.h"
 #include "proto/json_members.h"
@@ -36,12 +37,21 @@ static void on_end(RemoteAsk *ask) {
     const size_t count = ask->waiting;
     Slice *names = arena_alloc(api_arena(revocation->call), (count + 1) * sizeof *names);
     const KeyCache *keys = revocation->call->js->keys;
+    Slice *removed = arena_alloc(api_arena(revocation->call), (count + 1) * sizeof *removed);
+    size_t removed_count = 0;
     bool is_enforced = true;
 
     for (size_t i = 0; i < count; i++) {
         names[i] = remote_server_name(ask->servers.at[i]);
-        is_enforced &= key_cache_lease_holds(keys, ask->servers.at[i]->number);
+        const Member *member =
+            members_find(revocation->call->js->catalog->members, ask->servers.at[i]->number);
+        const bool lease_holds = key_cache_lease_holds(keys, ask->servers.at[i]->number);
+        is_enforced &= lease_holds;
+        if (!lease_holds && member && member->removed_unaware_ns)
+            removed[removed_count++] = names[i];
     }
+    if (removed_count)
+        json_add_list(&revocation->answer, "removed", removed, removed_count);
     json_add_list(&revocation->answer, "unconfirmed", names, count);
     json_add_bool(&revocation->answer, "enforced", is_enforced);
     api_finish(revocation->call, &revocation->answer);
@@ -49,13 +59,16 @@ static void on_end(RemoteAsk *ask) {
 }
 
 /* A server that was removed a moment ago may still have a lease. One that a forced failover has
- * given up may only be cut off, and with keys_without_quorum it needs no lease. */
+ * given up, or that was removed while it was silent, may only be cut off, and with
+ * keys_without_quorum it needs no lease. */
 static bool may_accept_key(const JetStream *js, const Member *member, int64_t created_ns) {
     const uint64_t reported_ns = atomic_count_get(&member->server->reported_ns);
 
     if (!member_is_gone(member) ||
         (reported_ns && js->home->now_ns < reported_ns + 2 * KEY_LEASE_NS))
         return true;
+    if (members_may_be_unaware(js->catalog->members, member))
+        return created_ns < member->removed_unaware_ns;
     return member->state == MEMBER_LOST &&
            !key_cache_lease_holds(js->keys, member->server->number) &&
            !key_cache_has_missed(js->keys, member_replica(member), created_ns);
@@ -76,6 +89,13 @@ static void ask_members(Round *round) {
     if (count > 0)
         js->remote_ops->tell(js->remote_ops->cookie, (Slice){0}, CATALOG_ASK_KEYS,
                              slice_from(&id, sizeof id));
+}
+
+bool revocation_would_miss(const Catalog *catalog, uint32_t server) {
+    const Member *member = members_find(catalog->members, server);
+
+    return member && !member_is_gone(member) && catalog_key_count(catalog) > 0 &&
+           !catalog_is_online(catalog, server) && !key_cache_lease_holds(catalog->js->keys, server);
 }
 
 void revocation_note_creation(const Catalog *catalog, int64_t created_ns) {

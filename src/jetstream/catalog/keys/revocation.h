@@ -8,6 +8,9 @@
 /* Takes call, whose entry was just applied, and its answer so far. It adds the servers that did not
  * confirm, and whether the change holds without them. created_ns: of the key; 0: not known. */
 void revocation_finish(ApiCall *call, Buf answer, int64_t created_ns);
+/* For the removal of that member: it is silent, so it does not learn of it, and it may accept the
+ * keys that it knows without a lease. */
+bool revocation_would_miss(const Catalog *catalog, uint32_t server);
 /* The catalog has applied the creation of a key. */
 void revocation_note_creation(const Catalog *catalog, int64_t created_ns);
 /* CATALOG_ASK_KEYS. Its body is a number, which the answer repeats before the member's (u32). */

@@ -67,6 +67,16 @@ Member *members_at(const Members *members, size_t position) {
     return position < members->all.len ? &members->all.at[position] : NULL;
 }
 
+bool members_may_be_unaware(const Members *members, const Member *member) {
+    if (!member->removed_unaware_ns)
+        return false;
+    for (size_t i = 0; i < members->all.len; i++)
+        if (members->all.at[i].server->number > member->server->number &&
+            slice_equal(member_name(&members->all.at[i]), member_name(member)))
+            return false;
+    return true;
+}
+
 static Member *find_store(const Members *members, Slice name, uint64_t store) {
     for (size_t i = members->all.len; i-- > 0;)
         if (members->all.at[i].store == store &&
@@ -280,7 +290,11 @@ bool members_has_tag(const Members *members, uint32_t number, Slice tag) {
     return false;
 }
 
-enum { SEAT_GIVEN_UP = 1, SEAT_EVACUATED = 2 /* from INTEGRITY_LEVEL on */ };
+enum {
+    SEAT_GIVEN_UP = 1,
+    SEAT_EVACUATED = 2, /* from INTEGRITY_LEVEL on */
+    SEAT_UNAWARE = 4,   /* request has Member.removed_unaware_ns; older releases ignore both */
+};
 
 typedef struct __attribute__((packed)) SavedSeat {
     uint8_t level, flags;
@@ -304,9 +318,12 @@ void members_save(const Members *members, Buf *out) {
     }
     for (size_t i = 0; i < members->all.len; i++) {
         const Member *member = &members->all.at[i];
-        const uint8_t flags =
-            (member->is_given_up ? SEAT_GIVEN_UP : 0) | (member->is_evacuated ? SEAT_EVACUATED : 0);
-        const SavedSeat saved = {member->level, flags, member->seat, member->seat_request};
+        const uint8_t flags = (member->is_given_up ? SEAT_GIVEN_UP : 0) |
+                              (member->is_evacuated ? SEAT_EVACUATED : 0) |
+                              (member->removed_unaware_ns ? SEAT_UNAWARE : 0);
+        const SavedSeat saved = {member->level, flags, member->seat,
+                                 flags & SEAT_UNAWARE ? (uint64_t)member->removed_unaware_ns
+                                                      : member->seat_request};
         buf_append_bytes(out, &saved, sizeof saved);
     }
 }
@@ -350,7 +367,8 @@ Status members_load(Members *members, Slice *from) {
         member->is_given_up = saved.flags & SEAT_GIVEN_UP;
         member->is_evacuated = saved.flags & SEAT_EVACUATED;
         member->seat = saved.seat;
-        member->seat_request = saved.request;
+        member->seat_request = saved.flags & SEAT_UNAWARE ? 0 : saved.request;
+        member->removed_unaware_ns = saved.flags & SEAT_UNAWARE ? (int64_t)saved.request : 0;
         member_share_level(member);
     }
     vec_done(&numbers);

@@ -65,7 +65,10 @@ typedef struct Member {
     bool is_given_up;  /* by META.RESCUE: if it is replaced, streams do not wait for its store */
     bool is_evacuated; /* by an operator. It outlasts the states that a restore passes through */
     uint32_t seat;     /* the incarnation of its replica of the meta group */
-    uint64_t seat_request;    /* the request that gave it this seat */
+    uint64_t seat_request; /* the request that gave it this seat */
+    /* Wall time of its removal, if it was silent then and may go on accepting stored keys
+     * (keys/revocation.h). 0 once an operator has given it up. */
+    int64_t removed_unaware_ns;
     uint64_t awaited_ns;      /* since when this server expects its reports; 0: not yet */
     uint64_t online_since_ns; /* its first report after it was offline */
     uint64_t rival_until_ns;  /* see meta_seat_find_rival */
@@ -136,6 +139,9 @@ Member *members_find(const Members *members, uint32_t number);
 Member *members_at(const Members *members, size_t position);
 /* By name or peer id, of those that are not gone; NULL: none. */
 Member *members_find_peer(const Members *members, Slice peer);
+/* It was removed while it was silent, and neither an operator nor a new server of its name has
+ * shown that it is gone. */
+bool members_may_be_unaware(const Members *members, const Member *member);
 /* A member other than `but` that is not known to have CATALOG_LEVEL; NULL: all have it. */
 const Member *members_find_outdated(const Members *members, uint32_t but);
 /* 0: not known, as this server is no member yet. */

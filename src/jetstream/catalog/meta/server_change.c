@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "jetstream/catalog/keys/revocation.h"
 #include "jetstream/catalog/meta/meta_members.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/super_cluster.h"
@@ -11,6 +12,8 @@
 enum { RESCUE_GROUP_GAP = 1 << 20 };
 
 void server_change_propose(Catalog *catalog, ServerChange change, ApiCall *call) {
+    if (change.kind == SERVER_REMOVE)
+        change.value = revocation_would_miss(catalog, change.number);
     catalog_append(catalog, catalog_new_proposal(catalog, call),
                    change.kind == SERVER_LEVEL ? RECORD_MEMBER : RECORD_SERVER, (Slice){0},
                    slice_from(&change, sizeof change));
@@ -113,6 +116,7 @@ static void change_member(Catalog *catalog, Member *member, ServerChange change,
         break;
     case SERVER_REMOVE:
         remove_member(catalog, member, now_ns);
+        member->removed_unaware_ns = change.value ? now_ns : 0;
         break;
     case SERVER_REPLACE:
         set_state(catalog, member, MEMBER_REPLACED, "replaced by a server with another store");
@@ -153,6 +157,8 @@ void server_change_apply(Catalog *catalog, const Record *record, ApiCall *call) 
         catalog->has_changed_members = true;
         change_member(catalog, member, change, record->time_ns);
         reconciler_wake(catalog, NULL);
+    } else if (member && change.kind == SERVER_GIVE_UP) {
+        member->removed_unaware_ns = 0;
     }
     if (call)
         api_reply_success(call);
@@ -238,7 +244,9 @@ static const Member *find_removable(const Catalog *catalog, Slice peer, bool is_
     const Member *member = members_find_peer(catalog->members, peer), *lost;
 
     for (size_t i = 0; !member && (lost = members_at(catalog->members, i)) != NULL; i++)
-        if ((is_forced ? is_still_lost(catalog, lost) : server_change_is_missing(catalog, lost)) &&
+        if ((is_forced
+                 ? is_still_lost(catalog, lost) || members_may_be_unaware(catalog->members, lost)
+                 : server_change_is_missing(catalog, lost)) &&
             remote_server_is_called(member_name(lost), peer))
             member = lost;
     return member;
@@ -322,7 +330,9 @@ void catalog_on_server_remove(ApiCall *call) {
 
     if (!member)
         return;
-    if (request.is_forced && member->state == MEMBER_LOST)
+    if (member->state == MEMBER_REMOVED)
+        request_change(call, member, SERVER_GIVE_UP);
+    else if (request.is_forced && member->state == MEMBER_LOST)
         remove_lost_member(call, member);
     else if (is_last(call->js->catalog->members, member))
         api_reply_error(call, api_error_with(api_arena(call), JSRaftGeneralErrF,
