@@ -3,13 +3,17 @@
 from regions import SuperCluster
 from replicas import administer, configure, lead_catalog_from, until_on
 from replicated import publish_many
-from rig import ask, store
+from rig import ask, healthy_cluster, store
 from run import test
 from server import until
 
 
 def fill(wire, name, kilobytes):
     publish_many(wire, [(name, bytes(50_000))] * (kilobytes // 50))
+
+
+def is_stored(answer):
+    return answer and answer.data and b'"error"' not in answer.data
 
 
 def until_reported(regions, server, kilobytes):
@@ -120,3 +124,25 @@ def a_stream_that_moves_counts_once_for_its_account(context):
             return b"10002" in wire.request("OTHER", bytes(600_000)).data
 
         until(is_limited, "the new replicas count")
+
+
+@test(only_ours=True)
+def the_replicas_of_a_server_that_is_down_count_for_their_account(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        n1, _, n3 = cluster
+        for member in cluster:
+            member.reload(more=member.more.replace("jetstream: enabled", "jetstream: { max_file: 3500000 }"))
+        configure(wire, "CREATE", "BIG", 3), configure(wire, "CREATE", "OTHER", 1, ["on:n1"])
+        for number in range(20):
+            until(lambda number=number: is_stored(wire.request("BIG", bytes(50_000), {"Nats-Msg-Id": number}, timeout=2)))
+        n3.kill()
+        until(lambda: [each["state"] for each in n1.get("/clusterz")["cluster"]["servers"] if each["name"] == "n3"] == ["offline"])
+        ask(wire, "INFO", wanted=lambda info: info.get("storage", 0) > 2_850_000)
+
+        def is_refused():
+            ask(wire, "STREAM.PURGE.OTHER")
+            return b"10002" in wire.request("OTHER", bytes(800_000)).data
+
+        until(is_refused, "the replica on n3 counts")
+        ask(wire, "STREAM.PURGE.BIG")
+        until(lambda: not is_refused(), "the purge frees the room of all replicas")

@@ -89,8 +89,9 @@ typedef struct Asset {
     int64_t created_ns;
     StreamConfig *config; /* the catalog's own copy */
     Assignment assignment;
-    uint64_t bytes;       /* of one replica, as its leader has last told (stream_sizes.h) */
-    uint64_t chosen_term; /* the last one whose leader an operator has chosen */
+    uint64_t bytes;         /* of one replica, as its leader has last told (stream_sizes.h) */
+    uint64_t chosen_term;   /* the last one whose leader an operator has chosen */
+    uint64_t reassigned_ns; /* when this server last applied a change of the assignment */
     /* While the assignment changes (reassign.h). */
     StreamConfig *origin;           /* the config that a cancel goes back to; may be NULL */
     Link unsettled;                 /* in catalog->unsettled */
@@ -319,6 +320,8 @@ void catalog_apply_promise(Catalog *catalog, const Record *record);
 
 /* cluster_usage.c; for members. Once a second. */
 void catalog_share_usage(Catalog *catalog);
+/* The bytes of the stream's replicas that count against its account, and that no server reports. */
+uint64_t catalog_absent_bytes(const Catalog *catalog, const Asset *asset);
 void catalog_on_usage(Catalog *catalog, Slice server, Slice body);
 /* That server has said that the account has no JetStream there. */
 bool catalog_server_lacks_account(const Catalog *catalog, uint32_t server, Slice account);

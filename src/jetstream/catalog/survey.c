@@ -205,6 +205,23 @@ static void write_question(const Survey *survey, const RemoteServer *server, Buf
     }
 }
 
+/* Servers that are away cannot answer, but their replicas count against the account. */
+static void add_absent_replicas(Survey *survey, const Catalog *catalog) {
+    uint64_t group;
+    void *value;
+
+    for (size_t at = 0; map64_next(&catalog->by_group, &at, &group, &value);) {
+        const Asset *asset = value;
+        if (!asset->account || account_index(asset->account) != survey->account)
+            continue;
+        const uint64_t bytes = catalog_absent_bytes(catalog, asset);
+        const bool is_memory = asset->config->storage == STORAGE_MEMORY;
+        TierUsage *tier = &survey->tiers[jetstream_tier_of(asset->config->num_replicas) - 1];
+        *(is_memory ? &survey->sum.memory : &survey->sum.storage) += bytes;
+        *(is_memory ? &tier->memory : &tier->storage) += bytes;
+    }
+}
+
 static void ask_others(Survey *survey, Catalog *catalog) {
     const RemoteServer *all[CLUSTER_PEERS_MAX], *asked[CLUSTER_PEERS_MAX];
     Slice questions[CLUSTER_PEERS_MAX];
@@ -213,6 +230,8 @@ static void ask_others(Survey *survey, Catalog *catalog) {
 
     if (catalog->members)
         remote_count = members_each_remote(catalog->members, all, CLUSTER_PEERS_MAX);
+    if (remote_count > 0 && survey->kind == SURVEY_ACCOUNT)
+        add_absent_replicas(survey, catalog);
     for (size_t i = 0; i < remote_count; i++) {
         Buf question = {0};
         size_t groups;

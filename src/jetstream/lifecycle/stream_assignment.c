@@ -195,15 +195,14 @@ static void on_found_timer(Timer *timer) {
     stream_assignment_tick(CONTAINER_OF(timer, StreamAssignment, found_timer)->stream);
 }
 
-/* Replicas are listed by age. An account pays for the oldest, as many as the stream is to have. */
-static bool is_surplus(const Assignment *assignment, uint64_t own) {
+bool stream_replica_is_surplus(const Assignment *assignment, uint64_t replica) {
     size_t older = 0, staying = 0;
 
-    for (size_t i = 0; i < assignment->count && assignment->replicas[i] != own; i++)
+    for (size_t i = 0; i < assignment->count && assignment->replicas[i] != replica; i++)
         older += !(assignment->marks[i] & MARK_LOST);
     for (size_t i = 0; i < assignment->count; i++)
         staying += !(assignment->marks[i] & MARK_LEAVING);
-    return replica_life(own) > 1 && older >= staying;
+    return replica_life(replica) > 1 && older >= staying;
 }
 
 static void on_surplus_timer(Timer *timer) {
@@ -216,7 +215,7 @@ static void consider_charging(Stream *stream) {
     StreamAssignment *assigned = stream->assigned;
     Worker *home = stream->js->home;
 
-    if (stream->is_surplus && !is_surplus(&assigned->assignment, assigned->own) &&
+    if (stream->is_surplus && !stream_replica_is_surplus(&assigned->assignment, assigned->own) &&
         !timer_is_set(&assigned->surplus_timer))
         timer_set(home, &assigned->surplus_timer, home->now_ns + SERVER_SILENCE_NS);
 }
@@ -229,7 +228,7 @@ void stream_assign(Stream *stream, const Assignment *assignment, uint64_t own,
         link_init(&stream->assigned->read.link);
         timer_init(&stream->assigned->found_timer, on_found_timer);
         timer_init(&stream->assigned->surplus_timer, on_surplus_timer);
-        usage_set_surplus(stream, is_surplus(assignment, own));
+        usage_set_surplus(stream, stream_replica_is_surplus(assignment, own));
     }
     StreamAssignment *assigned = stream->assigned;
     if (assigned) {

@@ -32,6 +32,9 @@ typedef struct StreamAssignment {
     bool is_verifying; /* it reads or repairs its messages before other replicas go */
 } StreamAssignment;
 
+/* Replicas are listed by age. An account pays for the oldest, as many as the stream is to have. */
+bool stream_replica_is_surplus(const Assignment *assignment, uint64_t replica);
+
 /* Of any member of the stream's group. */
 static inline bool stream_has_read_replica(const Stream *stream, uint64_t replica) {
     return stream->assigned && assignment_marks(&stream->assigned->assignment, replica) & MARK_READ;

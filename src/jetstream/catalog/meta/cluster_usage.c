@@ -1,11 +1,14 @@
 /* The limits of an account hold for the whole cluster, and each replica counts. Once a second each
  * server tells the others what it holds of the accounts that have such a limit, and which
- * accounts have JetStream there. */
+ * accounts have JetStream there. A replica counts while it is assigned: where its server is away,
+ * or has yet to catch up, the size of its stream stands in for the report. */
 #include <string.h>
 
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/meta/stream_sizes.h"
+#include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/stream/usage.h"
 
 /* CATALOG_USAGE, little-endian: one for each account or tier, with the account's name behind it. */
@@ -16,6 +19,17 @@ typedef struct __attribute__((packed)) UsageSaid {
 } UsageSaid;
 
 enum { SUMS_OF_ACCOUNT = 1 + JETSTREAM_TIERS };
+
+/* What an account, or one of its tiers, holds of one storage on the other servers. */
+typedef struct Elsewhere {
+    uint64_t reported; /* by those that are online */
+    uint64_t assigned; /* to these; they hold at least so much once they have caught up */
+    uint64_t absent;   /* assigned to the others */
+} Elsewhere;
+
+typedef struct Sums {
+    Elsewhere of[2]; /* by Storage */
+} Sums;
 
 /* The first UsageSaid may have this tier, which older releases pass over. Instead of a name it has
  * a hash of the name of each account with JetStream. A server with more of them lists none. */
@@ -83,7 +97,7 @@ static void tell_own(JetStream *js) {
     buf_done(&body);
 }
 
-static void add_up(const JetStream *js, Slice body, UsageSaid *sums) {
+static void add_up(const JetStream *js, Slice body, Sums *sums) {
     UsageSaid said;
 
     while (body.len >= sizeof said) {
@@ -96,30 +110,103 @@ static void add_up(const JetStream *js, Slice body, UsageSaid *sums) {
         body = slice_from_at(body, said.name_len);
         if (!account || account_index(account) >= js->account_count || said.tier > JETSTREAM_TIERS)
             continue;
-        UsageSaid *sum = &sums[account_index(account) * SUMS_OF_ACCOUNT + said.tier];
-        sum->file += said.file;
-        sum->memory += said.memory;
+        Sums *sum = &sums[account_index(account) * SUMS_OF_ACCOUNT + said.tier];
+        sum->of[STORAGE_FILE].reported += said.file;
+        sum->of[STORAGE_MEMORY].reported += said.memory;
     }
+}
+
+/* The replicas of a stream on other servers that its account pays for. */
+typedef struct Copies {
+    uint64_t online, absent;
+} Copies;
+
+/* A replica that was lost counts until it has a successor, which will need that room. */
+static Copies copies_of(const Catalog *catalog, const Asset *asset) {
+    const Assignment *assignment = &asset->assignment;
+    const uint32_t own = members_own_number(catalog->members);
+    Copies copies = {0};
+    int64_t voters = 0;
+
+    for (size_t i = 0; i < assignment->count; i++) {
+        const uint32_t server = replica_server(assignment->replicas[i]);
+        if (assignment->marks[i] & MARK_LOST ||
+            stream_replica_is_surplus(assignment, assignment->replicas[i]))
+            continue;
+        voters += !assignment_is_read(assignment, i);
+        if (server != own)
+            ++*(catalog_is_online(catalog, server) ? &copies.online : &copies.absent);
+    }
+    if (voters > 0 && voters < asset->config->num_replicas)
+        copies.absent += (uint64_t)(asset->config->num_replicas - voters);
+    return copies;
+}
+
+uint64_t catalog_absent_bytes(const Catalog *catalog, const Asset *asset) {
+    return copies_of(catalog, asset).absent * asset->bytes;
+}
+
+/* The stream's worker may still count a replica that has just moved away from this server. */
+static bool may_have_just_left(const Catalog *catalog, const Asset *asset) {
+    return catalog->js->home->now_ns < asset->reassigned_ns + SERVER_SILENCE_NS &&
+           !catalog_is_here(catalog, asset);
+}
+
+static void add_assigned(const Catalog *catalog, Sums *sums) {
+    const JetStream *js = catalog->js;
+    uint64_t group;
+    void *value;
+
+    for (size_t at = 0; map64_next(&catalog->by_group, &at, &group, &value);) {
+        const Asset *asset = value;
+        const size_t account = asset->account ? account_index(asset->account) : SIZE_MAX;
+        if (account >= js->account_count || asset->bytes == 0)
+            continue;
+        const unsigned tiers[] = {0, jetstream_tier_of(asset->config->num_replicas)};
+        for (size_t i = 0; i < sizeof tiers / sizeof tiers[0]; i++) {
+            if (!is_limited(js, account, tiers[i]))
+                continue;
+            const Copies copies = copies_of(catalog, asset);
+            Elsewhere *sum = &sums[account * SUMS_OF_ACCOUNT + tiers[i]].of[asset->config->storage];
+            sum->absent += copies.absent * asset->bytes;
+            if (!may_have_just_left(catalog, asset))
+                sum->assigned += copies.online * stream_sizes_least(asset->bytes);
+        }
+    }
+}
+
+static bool has_limits(const JetStream *js) {
+    for (size_t account = 0; account < js->account_count; account++)
+        if (is_limited(js, account, 0) || is_limited(js, account, 1))
+            return true;
+    return false;
+}
+
+static uint64_t total_of(Elsewhere sum) {
+    return sum.absent + (sum.reported > sum.assigned ? sum.reported : sum.assigned);
 }
 
 void catalog_share_usage(Catalog *catalog) {
     JetStream *js = catalog->js;
-    size_t count = js->account_count * SUMS_OF_ACCOUNT;
-    UsageSaid *sums = arena_alloc(js->home->turn, count * sizeof *sums);
+    const size_t count = js->account_count * SUMS_OF_ACCOUNT;
     const Member *member;
 
     tell_own(js);
-    memset(sums, 0, count * sizeof *sums);
+    if (!has_limits(js))
+        return;
+    Sums *sums = arena_zalloc(js->home->turn, count * sizeof *sums);
     for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
         if (!member_is_gone(member) && remote_server_is_online(member->server, js->home->now_ns))
             add_up(js, buf_slice(&member->usage), sums);
+    add_assigned(catalog, sums);
     for (size_t i = 0; i < count; i++) {
         size_t account = i / SUMS_OF_ACCOUNT;
         unsigned tier = (unsigned)(i % SUMS_OF_ACCOUNT);
         if (!is_limited(js, account, tier))
             continue;
-        usage_set_elsewhere(js, account, tier, STORAGE_FILE, sums[i].file);
-        usage_set_elsewhere(js, account, tier, STORAGE_MEMORY, sums[i].memory);
+        usage_set_elsewhere(js, account, tier, STORAGE_FILE, total_of(sums[i].of[STORAGE_FILE]));
+        usage_set_elsewhere(js, account, tier, STORAGE_MEMORY,
+                            total_of(sums[i].of[STORAGE_MEMORY]));
     }
 }
 

@@ -152,6 +152,7 @@ void reassign(Catalog *catalog, Asset *asset, const Assignment *next) {
     asset->assignment = *next;
     alternates_note(catalog, asset, true);
     catalog_count_replicas(catalog, asset, 1);
+    asset->reassigned_ns = catalog->js->home->now_ns;
     catalog->has_changed_members = true;
     asset->proposed_ns = 0;
     if (next->change == CHANGE_NONE)

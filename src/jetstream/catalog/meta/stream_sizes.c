@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/arith.h"
 #include "base/mem.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/stream/usage.h"
@@ -42,10 +43,17 @@ void stream_sizes_on_message(Catalog *catalog, Slice body) {
     }
 }
 
+static uint64_t untold_change(uint64_t told) {
+    return CHANGE_BYTES_MIN + told / CHANGE_DIVISOR;
+}
+
+uint64_t stream_sizes_least(uint64_t told) {
+    return minus_or_zero(told, untold_change(told));
+}
+
 static bool has_changed(const Stream *stream) {
     const uint64_t now = stream->state.bytes, told = stream->reported_bytes;
-    return told == 0 ||
-           (now > told ? now - told : told - now) >= CHANGE_BYTES_MIN + told / CHANGE_DIVISOR;
+    return told == 0 || (now > told ? now - told : told - now) >= untold_change(told);
 }
 
 static void tell(Catalog *catalog, Slice sizes) {

@@ -12,6 +12,9 @@ typedef struct SizeReports {
     uint64_t repeat_ns;     /* when all sizes are told again, as a message may be lost */
 } SizeReports;
 
+/* What a stream holds at least while that size is the last one that its leader has told. */
+uint64_t stream_sizes_least(uint64_t told);
+
 /* Each second. O(streams) on each worker, unless the server is idle. */
 void stream_sizes_tick(Catalog *catalog, SizeReports *reports);
 void stream_sizes_on_message(Catalog *catalog, Slice body);
