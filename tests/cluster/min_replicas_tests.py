@@ -190,3 +190,27 @@ def streams_with_one_replica_are_named_and_replicated(context):
             assert messages_of(wire, name) == [*stored, "later"]
         ask(wire, "STREAM.DELETE.ASYNC")
         until(lambda: view(n1)["single_copy_count"] == 0, lambda: view(n1))
+
+
+@test(only_ours=True)
+def consumers_may_ask_for_the_replicas_that_a_setting_of_their_stream_overrules(context):
+    def error_of_consumer(stream, count):
+        config = {"durable_name": "w", "ack_policy": "explicit", "num_replicas": count}
+        answer = ask(wire, f"CONSUMER.CREATE.{stream}.w", {"stream_name": stream, "config": config},
+                     lambda answer: answer.get("error", {}).get("err_code") in (None, 10126, 10134))
+        return answer.get("error", {}).get("err_code")
+
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        configure(wire, "CREATE", "JOBS", 1, retention="workqueue")
+        assert error_of_consumer("JOBS", 1) is None
+        as_operator(cluster["n1"], "replicate")
+        assert replicas(wire, "UPDATE", "JOBS", 1, retention="workqueue") == 3
+        assert [error_of_consumer("JOBS", count) for count in (1, 5)] == [None, 10126]
+        for name, present, asked, setting, error in (
+            ("MORE", 3, 1, "holdwater.keep_edits", None),
+            ("FEWER", 1, 3, "holdwater.keep_edits", None),
+            ("DECLARED", 3, 1, "holdwater.declared", None),
+            ("PLAIN", 3, 1, "other", 10134),
+        ):
+            configure(wire, "CREATE", name, present, retention="interest", metadata={setting: "true"})
+            assert error_of_consumer(name, asked) == error, name

@@ -3,8 +3,12 @@
 
 #include "base/arith.h"
 #include "base/limits.h"
+#include "jetstream/config/assignment.h"
 #include "jetstream/config/consumer_config.h"
+#include "jetstream/config/declared_config.h"
 #include "jetstream/config/pattern_clash.h"
+#include "jetstream/config/s3_metadata.h"
+#include "jetstream/config/settings.h"
 #include "proto/subject.h"
 #include "proto/timefmt.h"
 
@@ -157,13 +161,26 @@ static ApiError check_flow_control_acks(Check *check) {
     return API_OK;
 }
 
+/* An application that asks for so many replicas for the stream would get the present number instead
+ * (catalog/kept_config.h). It may ask for the same for its consumers, which follow the stream. */
+static bool stream_overrules(const Check *check, int64_t replicas) {
+    const StreamConfig *stream = check->stream;
+
+    if (slice_equal(s3_metadata_get(stream, LIT(KEEP_EDITS_KEY)), LIT("true")))
+        return replicas <= STREAM_REPLICAS_MAX;
+    return replicas < stream->num_replicas &&
+           (replicas < check->limits->min_replicas || s3_metadata_get(stream, REPLICATED_KEY).len ||
+            declared_config_is_marked(stream));
+}
+
 /* First of all, before defaults. */
 static ApiError check_server_alone(Check *check) {
     if (check->config->num_replicas <= 1)
         return API_OK;
     if (!check->limits->is_clustered)
         return api_error(JSStreamReplicasNotSupportedErr);
-    return check->config->num_replicas > check->stream->num_replicas
+    return check->config->num_replicas > check->stream->num_replicas &&
+                   !stream_overrules(check, check->config->num_replicas)
                ? api_error(JSConsumerReplicasExceedsStream)
                : API_OK;
 }
@@ -174,7 +191,7 @@ static ApiError check_replicas(Check *check) {
     if (replicas < 0)
         return api_error(JSReplicasCountCannotBeNegative);
     if (check->stream->retention != RETENTION_LIMITS && replicas != 0 &&
-        replicas >= check->limits->min_replicas && replicas != check->stream->num_replicas)
+        replicas != check->stream->num_replicas && !stream_overrules(check, replicas))
         return api_error(JSConsumerReplicasShouldMatchStream);
     return API_OK;
 }
