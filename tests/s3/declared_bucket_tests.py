@@ -202,6 +202,7 @@ def a_wrong_declaration_is_refused(context):
             "public: true": "public_account",
             'public: "true"': "public_account",
             "public: 1": "a prefix",
+            **{f"public: {word}": "no level of access" for word in ("private", "Private", "public-read", "publicRead", "disabled", "download")},
             "max_bytes: -1": "must be a size",
             "evict: true": 'needs "max_bytes"',
             "evict: true, max_bytes: 1GB, versions: true": "cannot have both",
@@ -212,6 +213,16 @@ def a_wrong_declaration_is_refused(context):
             env = os.environ | {"HOLDWATER_BUCKETS": f"{{ name: x, account: A, {settings} }}"}
             done = subprocess.run([context.binary, "-t", "-c", f"{server.dir}/server.conf"], env=env, capture_output=True, text=True)
             assert done.returncode == 1 and complaint in done.stderr and "HOLDWATER_BUCKETS" in done.stderr, (settings, done.stderr)
+
+
+@test(servers=(1,))
+def a_public_prefix_without_a_slash_gets_a_warning(context):
+    prefixes = {"open": "www", "folder": '"private/"', "whole": "true"}
+    declared = ", ".join(f"{{ name: {name}, public: {value} }}" for name, value in prefixes.items())
+    with context.start(conf=f"{ACCOUNTS}buckets: [{declared}]\n") as servers:
+        assert '"arn:aws:s3:::open/www*"' in servers.stream_info("open")["config"]["metadata"]["_holdwater.s3.policy"]
+        done = subprocess.run([context.binary, "-t", "-c", f"{servers[0].dir}/server.conf"], capture_output=True, text=True)
+        assert done.returncode == 0 and done.stderr.count("publishes all objects") == 1 and 'public: "www/"' in done.stderr, done
 
 
 @test(servers=(1,))

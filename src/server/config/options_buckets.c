@@ -82,6 +82,28 @@ static bool is_truth_value(const ConfValue *value, bool *out_flag) {
     return false;
 }
 
+/* The canned ACLs of S3 and Google's storage, the policies of MinIO's tools, Azure's levels, and
+ * plain words for yes and no. Case and separators do not count. */
+static bool is_level_of_access(Slice text) {
+    static const char LEVELS[] =
+        "private public publicread publicreadwrite authenticatedread awsexecread bucketownerread "
+        "bucketownerfullcontrol logdeliverywrite projectprivate download upload custom readonly "
+        "writeonly readwrite read write r w ro rw get blob container anonymous anon authenticated "
+        "all any anybody anyone everybody everyone nobody noone never always allow allowed deny "
+        "denied block blocked enable enabled disable disabled open closed restricted protected "
+        "internal default nopublic notpublic noaccess y n";
+    Buf word = {0};
+    bool is_level = false;
+
+    for (size_t i = 0; i < text.len; i++)
+        if (!strchr("-_ ", text.ptr[i]))
+            buf_append_char(&word, text.ptr[i]);
+    for (Slice rest = slice_of_text(LEVELS), level; slice_cut(&rest, ' ', &level);)
+        is_level |= slice_equal_ignoring_case(level, buf_slice(&word));
+    buf_done(&word);
+    return is_level;
+}
+
 /* An empty prefix is refused, so that an empty variable cannot publish a whole bucket. */
 static void read_public(OptionsReader *reader, const ConfValue *value, void *target) {
     const Slice prefix = arena_copy(reader->options->arena, as_written(value));
@@ -90,6 +112,11 @@ static void read_public(OptionsReader *reader, const ConfValue *value, void *tar
 
     if (is_truth_value(value, &is_public))
         buf_append(&keys, is_public ? LIT("*") : LIT(""));
+    else if (is_level_of_access(prefix))
+        reader_fail(reader, value,
+                    "buckets: \"public\" takes no level of access such as \"%s\": write true, "
+                    "false, or a prefix with its slash, such as \"www/\"",
+                    prefix.ptr);
     else if (prefix.len && prefix.len <= PREFIX_BYTES_MAX && !slice_equal(prefix, LIT("1")) &&
              prefix.ptr[0] != '/' && strcspn(prefix.ptr, "*?$") == prefix.len &&
              utf8_is_valid(prefix))
@@ -173,6 +200,18 @@ static const char *find_mistake(const Options *options, const DeclaredBucket *bu
     return is_declared(options, bucket) ? "this bucket is declared twice" : NULL;
 }
 
+static void warn_of_open_prefix(Options *options, const DeclaredBucket *bucket) {
+    const Slice keys = bucket->public_keys;
+
+    if (keys.len <= 1 || slice_ends_with(keys, LIT("/*")))
+        return;
+    const Slice prefix = slice_first(keys, keys.len - 1);
+    buf_printf(&options->oddities,
+               "the bucket %.*s publishes all objects whose names begin with \"%.*s\", such as "
+               "\"%.*s-drafts/a\". For one folder, write public: \"%.*s/\"\n",
+               SLICE_ARG(bucket->name), SLICE_ARG(prefix), SLICE_ARG(prefix), SLICE_ARG(prefix));
+}
+
 /* Keeps no text of value. */
 static void read_bucket(OptionsReader *reader, const ConfValue *value) {
     const size_t errors_before = reader->errors->len;
@@ -190,10 +229,12 @@ static void read_bucket(OptionsReader *reader, const ConfValue *value) {
     if (bucket.is_kv && !bucket.history)
         bucket.history = 1;
     const char *mistake = find_mistake(options, &bucket);
-    if (mistake)
+    if (mistake) {
         reader_fail(reader, value, "buckets: %s", mistake);
-    else
-        options->buckets[options->bucket_count++] = bucket;
+        return;
+    }
+    warn_of_open_prefix(options, &bucket);
+    options->buckets[options->bucket_count++] = bucket;
 }
 
 static void read_list(OptionsReader *reader, const ConfValue *list) {
