@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "front/s3/s3_own_backup.h"
 #include "io/clock.h"
 #include "jetstream/catalog/health/server_summary.h"
 #include "journal/maintenance/erase.h"
@@ -271,6 +272,7 @@ static void visit_catalog(Gather *visit, Worker *here) {
     if (!catalog)
         return;
     backup->identity = membership_identity(catalog, &backup->members);
+    backup->identity.source = s3_backup_source(here->jetstream);
     server_summary_set_backup(buf_slice(&backup->shared));
 }
 

@@ -2,14 +2,15 @@
 
 import contextlib
 import shutil
+import subprocess
 import tempfile
 from pathlib import Path
 
 from backup_schedule_tests import NEVER, SYSTEM, back_up, reload, status
-from run import test
+from run import Skip, test
 from server import Server, until
 from unsent_log_tests import tool
-from volume import MIB, Bucket, volume
+from volume import MIB, Bucket, occupy, volume
 from wire import Wire
 
 REACH = "backups reach back only to "
@@ -43,6 +44,26 @@ def on_one_volume(context, size, more=""):
         Path(folder, "store").mkdir()
         with backing_up(context, f"{folder}/backups", more, store=f"{folder}/store") as server:
             yield server, Path(folder, "backups/n1")
+
+
+# Each mounts $1 on the pool $0, with a device number of its own. An overlay shows the pool's free space, as a dataset of ZFS
+# does. A file system in a sparse file shows other figures, as one with a quota does.
+OVERLAY = 'cd "$0" && mkdir lower upper work && mount -t overlay -o "lowerdir=$0/lower,upperdir=$0/upper,workdir=$0/work" none "$1"'
+SPARSE = """truncate -s 200M "$0/image" && PATH=$PATH:/usr/sbin:/sbin mkfs.ext4 -q -O ^has_journal "$0/image" &&
+    mount -o loop,noinit_itable "$0/image" "$1" """
+
+
+@contextlib.contextmanager
+def two_mounts_of_one_pool(size, script):
+    """The folders of a store and of its backups."""
+    with small_folder(size) as pool, tempfile.TemporaryDirectory() as other:
+        Path(pool, "store").mkdir()
+        if subprocess.run(["sh", "-c", script, pool, other], capture_output=True).returncode:
+            raise Skip("this machine cannot mount that file system")
+        try:
+            yield f"{pool}/store", other
+        finally:
+            subprocess.run(["umount", "--lazy", other], check=True)
 
 
 def put(server, mib):
@@ -169,3 +190,32 @@ def a_backup_to_backup_dir_leaves_the_store_its_room(context):
             put(server, 32)
             assert "is left for the store" in back_up(server, code=2)
             put(server, 2)
+
+
+@test()
+def a_backup_on_another_mount_of_the_stores_pool_leaves_the_store_its_room(context):
+    with two_mounts_of_one_pool(96 * MIB, OVERLAY) as (store, other), backing_up(context, f"{other}/scheduled", store=store) as server:
+        put(server, 50)
+        assert "is left for the store" in back_up(server, code=2)
+        words = [context.binary, "backup", f"{store}/jetstream", f"{other}/plain"]
+        done = subprocess.run(words, capture_output=True, text=True)
+        assert done.returncode == 2 and "is left for the store" in done.stderr, done
+        assert bytes_in(f"{other}/scheduled") < 8 * MIB and bytes_in(f"{other}/plain") < MIB
+        put(server, 4)
+
+
+@test()
+def a_backup_stops_at_the_stores_reserve_when_only_its_effect_shows_the_shared_pool(context):
+    with two_mounts_of_one_pool(96 * MIB, SPARSE) as (store, other), backing_up(context, f"{other}/backups", store=store) as server:
+        put(server, 50)
+        assert "is left for the store" in back_up(server, code=2)
+        assert numbers(f"{other}/backups/n1") == [1] and bytes_in(f"{other}/backups") < 8 * MIB
+        assert shutil.disk_usage(store).free > 0
+
+
+@test()
+def a_store_on_a_full_volume_is_backed_up_to_another(context):
+    with small_folder(48 * MIB) as store, small_folder(64 * MIB) as other, backing_up(context, other, store=store) as server:
+        put(server, 12)
+        occupy(store)
+        back_up(server)

@@ -23,8 +23,8 @@ ALLOWED_SKIPS = (
     r"(promise-)?cluster: without the engine .*: it was built with the engine",
     # These suites are not part of the repository.
     r"(quick|suites|outside): \w+: not beside this checkout",
-    # Not every kernel has it.
-    r"[\w-]+: .*: this machine cannot mount btrfs",
+    # Not every kernel has them.
+    r"[\w-]+: .*: this machine cannot mount (btrfs|that file system)",
     # These tests run in other steps, without a sanitizer.
     r"[at]san-servers: .*: .*(sanitizer|--layer).*",
 )

@@ -7,6 +7,7 @@ s3_sources = files(
   's3_error.c',
   's3_minio.c',
   's3_options.c',
+  's3_own_backup.c',
   's3_parser.c',
   's3_port.c',
   's3_request.c',

@@ -5,6 +5,7 @@
 #include "front/s3/bucket/s3_cors.h"
 #include "front/s3/s3_connection_private.h"
 #include "front/s3/s3_minio.h"
+#include "front/s3/s3_own_backup.h"
 #include "front/s3/s3_route.h"
 #include "front/s3/write/s3_request_id.h"
 
@@ -57,12 +58,21 @@ static bool expects_other_owner(const S3Request *request, Slice header) {
     return expected && !slice_equal(*expected, request->owner);
 }
 
+static bool is_own_backup(const S3Request *request) {
+    const Slice *source = s3_header(request, LIT(S3_BACKUP_SOURCE_HEADER));
+    return source && s3_is_own_backup(request->home->jetstream, *source);
+}
+
 static void check_access(S3Request *request) {
     if (s3_login_needs_cors_rule(request) && !s3_cors_is_allowed(request))
         s3_fail(request, S3_AccessDenied, S3_FOREIGN_ORIGIN);
     else if (expects_other_owner(request, LIT("x-amz-expected-bucket-owner")) ||
              expects_other_owner(request, LIT("x-amz-source-expected-bucket-owner")))
         s3_fail(request, S3_AccessDenied, "The bucket's owner is not the expected one.");
+    else if (is_own_backup(request))
+        s3_fail(request, S3_InvalidRequest,
+                "The backup's target is in the cluster that it backs up, so both would be lost "
+                "together. Choose another endpoint, and check AWS_ENDPOINT_URL.");
 }
 
 static void start_operation(S3Request *request) {

@@ -540,9 +540,7 @@ static bool run_job(const BackupJob *job, void (*work)(Run *run), BackupResult *
     buf_printf(&out_result->target, "%s/%s", target_name(run.target), buf_text(&folder));
     if (open_store(&run) == OK)
         run_alone(&run, work);
-    out_result->is_on_same_file_system =
-        !target_is_s3(job->target.to) &&
-        path_is_on_same_file_system(job->dir, target_name(run.target));
+    out_result->is_on_same_file_system = backup_room_is_the_stores(&run.room);
     store_scan_done(&run.scan);
     repository_done(&run.repository);
     target_close(run.target);

@@ -9,6 +9,7 @@
 /* What the store's catalog says. A restore tells by it which backups belong together. */
 typedef struct BackupIdentity {
     uint64_t cluster_id; /* members_cluster; 0: the catalog has no members */
+    uint64_t source;     /* as in TargetSettings */
     bool has_streams;    /* in any account, on any server */
     Slice members;       /* of membership_write; borrowed */
     History history;     /* counts if it is later than that of the store's file */

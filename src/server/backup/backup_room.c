@@ -4,10 +4,8 @@
 #include "io/clock.h"
 #include "io/disk.h"
 #include "io/disk_in_place.h"
-#include "io/path_check.h"
 #include "io/thread.h"
 #include "journal/space_budget.h"
-#include "store/format/path.h"
 
 enum {
     MIB = 1024 * 1024,
@@ -55,39 +53,29 @@ static Target *target_of(const BackupRoom *room) {
     return room->retention.repository->target;
 }
 
-typedef struct LogFiles {
-    const char *folder;
-    uint64_t bytes;
-} LogFiles;
-
-static void add_log_file(void *cookie, const char *name, bool is_dir) {
-    LogFiles *files = cookie;
-    CLEANUP(path_free) char *path = path_join(files->folder, name);
-    uint64_t bytes;
-    if (!is_dir && path_file_bytes(path, &bytes) == OK)
-        files->bytes += bytes;
+static void measure_log(BackupRoom *room) {
+    room->log_bytes = shared_space_log_bytes(room->store_dir);
 }
 
-static void measure_log(BackupRoom *room) {
-    CLEANUP(path_free) char *folder = path_join(room->store_dir, "log");
-    LogFiles files = {folder};
-    if (disk_list(folder, add_log_file, &files) == OK)
-        room->log_bytes = files.bytes;
+static void measure_space(BackupRoom *room) {
+    const char *name = target_name(target_of(room));
+
+    measure_log(room);
+    if (!target_is_s3(slice_of_text(name)))
+        room->space = shared_space_measure(room->store_dir, name);
 }
 
 uint64_t backup_room_needed(const char *store_dir) {
-    BackupRoom room = {.store_dir = store_dir};
     uint64_t free_bytes;
 
-    measure_log(&room);
     return disk_free_bytes(store_dir, &free_bytes, &(uint64_t){0}) == OK
-               ? needed_by_store(room.log_bytes, free_bytes)
+               ? needed_by_store(shared_space_log_bytes(store_dir), free_bytes)
                : 0;
 }
 
 void backup_room_init(BackupRoom *room, const RetentionRequest *retention, const char *store_dir) {
     *room = (BackupRoom){*retention, store_dir};
-    measure_log(room);
+    measure_space(room);
 }
 
 /* False: the target is a bucket, or a folder that the first write has yet to make. */
@@ -98,8 +86,7 @@ static bool measure_free(const BackupRoom *room, uint64_t *out_bytes) {
 }
 
 bool backup_room_is_the_stores(const BackupRoom *room) {
-    const char *name = target_name(target_of(room));
-    return !target_is_s3(slice_of_text(name)) && path_is_on_same_file_system(room->store_dir, name);
+    return room->space.is_shared;
 }
 
 uint64_t backup_room_lacked_by_store(const BackupRoom *room) {
@@ -122,24 +109,28 @@ static const char *further_remedy(const BackupRoom *room) {
     return "";
 }
 
-Status backup_room_check(const BackupRoom *room, uint64_t bytes) {
+/* The store's free space is watched whatever the target's volume is. */
+Status backup_room_check(BackupRoom *room, uint64_t written, uint64_t bytes) {
     const char *name = target_name(target_of(room));
-    uint64_t free_bytes;
+    uint64_t free_bytes, of_store;
 
     if (!measure_free(room, &free_bytes))
         return OK;
-    const uint64_t left = minus_or_zero(free_bytes, bytes);
-    if (!backup_room_is_the_stores(room))
-        return left >= LAST_BYTES ? OK
-                                  : target_fail(target_of(room), ERR_FULL,
-                                                "%s has no room for this backup. Enlarge it%s",
-                                                name, further_remedy(room));
-    if (left >= needed_by_store(room->log_bytes, left))
+    if (disk_free_bytes(room->store_dir, &of_store, &(uint64_t){0}) == OK) {
+        const uint64_t left = minus_or_zero(of_store, bytes);
+        room->has_met_store = left < needed_by_store(room->log_bytes, left) &&
+                              shared_space_is_taken(&room->space, written);
+        if (room->has_met_store)
+            return target_fail(target_of(room), ERR_FULL,
+                               "%s shares its free space with the store, and with this backup at "
+                               "most %llu MiB is left for the store. Back up to another disk, or "
+                               "enlarge this one%s",
+                               name, (unsigned long long)(left / MIB), further_remedy(room));
+    }
+    if (minus_or_zero(free_bytes, bytes) >= LAST_BYTES)
         return OK;
-    return target_fail(target_of(room), ERR_FULL,
-                       "%s is on the store's file system, and with this backup at most %llu MiB is "
-                       "left for the store. Back up to another disk, or enlarge this one%s",
-                       name, (unsigned long long)(left / MIB), further_remedy(room));
+    return target_fail(target_of(room), ERR_FULL, "%s has no room for this backup. Enlarge it%s",
+                       name, further_remedy(room));
 }
 
 /* ---- removing ---- */
@@ -179,7 +170,7 @@ static Status remove_if_worthwhile(BackupRoom *room, uint64_t bytes) {
 }
 
 static Status remove_unfinished(BackupRoom *room) {
-    if (!backup_room_is_the_stores(room))
+    if (!backup_room_is_the_stores(room) && !room->has_met_store)
         return OK;
     const Status status = retention_remove_unfinished(&room->retention);
     disk_refresh_free_bytes(room->store_dir);
@@ -187,18 +178,21 @@ static Status remove_unfinished(BackupRoom *room) {
 }
 
 /* Nobody knows what the rest of the backup takes, and each retry reads the store again. So each
- * frees twice as much as the one before. */
+ * frees twice as much as the one before. Another writer may have caused what only looks like shared
+ * space, so that removes no old backup. */
 Status backup_room_make(BackupRoom *room, uint64_t bytes_written) {
     Target *target = target_of(room);
     const uint64_t before = room->removed;
     Buf why = {0};
 
     buf_append(&why, slice_of_text(target_error(target)));
-    measure_log(room);
+    measure_space(room);
     room->retry_bytes = most(2 * room->retry_bytes, most(bytes_written / 4, MIB));
+    const RetentionGoal goal = {room->retry_bytes + backup_room_lacked_by_store(room)};
     Status status =
-        remove_oldest(room, (RetentionGoal){room->retry_bytes + backup_room_lacked_by_store(room)});
+        room->has_met_store && !backup_room_is_the_stores(room) ? OK : remove_oldest(room, goal);
     if (room->removed > before) { /* another server may have taken the room for the indexes */
+        measure_space(room);
         status = repository_list(room->retention.repository);
     } else {
         if (status != OK)

@@ -3,12 +3,14 @@
  *
  * On the store's volume, no backup takes the free space that the SpaceBudget needs. Backups before
  * the newest get a quarter of what the store and its backups can have, and give that back as the
- * store grows. On another volume, backups leave room for the next ones of all servers there.
+ * store grows. That includes a mount that shares the store's free space. On another volume, backups
+ * leave room for the next ones of all servers there.
  *
  * An S3 target always has room. All functions but the first block. */
 #pragma once
 
 #include "server/backup/retention.h"
+#include "store/tool/shared_space.h"
 
 /* With less free space on the store's volume, old backups go. */
 uint64_t backup_room_wanted(uint64_t log_bytes, uint64_t free_bytes);
@@ -18,6 +20,8 @@ uint64_t backup_room_needed(const char *store_dir);
 typedef struct BackupRoom {
     RetentionRequest retention; /* without own_chunks */
     const char *store_dir;
+    SharedSpace space;    /* before the present attempt; zero for an S3 target */
+    bool has_met_store;   /* that attempt was stopped to leave the store its room */
     uint64_t log_bytes;   /* of the store's files */
     uint64_t retry_bytes; /* that were freed for the last retry */
     uint64_t removed;     /* backups */
@@ -26,8 +30,9 @@ typedef struct BackupRoom {
 void backup_room_init(BackupRoom *room, const RetentionRequest *retention, const char *store_dir);
 bool backup_room_is_the_stores(const BackupRoom *room);
 
-/* ERR_FULL, with the reason in target_error: so many more bytes must not be written. */
-MUST_CHECK Status backup_room_check(const BackupRoom *room, uint64_t bytes);
+/* ERR_FULL, with the reason in target_error: an attempt that has written so many bytes must not
+ * write so many more. */
+MUST_CHECK Status backup_room_check(BackupRoom *room, uint64_t written, uint64_t bytes);
 /* After a backup has got ERR_FULL. OK: old ones are removed, and the repository is listed anew.
  * ERR_FULL: none may go; then the backup leaves nothing on the store's volume. */
 MUST_CHECK Status backup_room_make(BackupRoom *room, uint64_t bytes_written);

@@ -11,12 +11,12 @@
 #include "io/thread.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
-#include "server/backup/backup_room.h"
 #include "server/backup/earlier_data.h"
 #include "server/backup/plain_backup.h"
 #include "server/backup/repository.h"
 #include "server/command/check_command.h"
 #include "store/format/cipher_copy.h"
+#include "store/tool/shared_space.h"
 
 enum { END_WAIT_MS = 3000, END_POLL_MS = 5 };
 
@@ -127,8 +127,7 @@ static bool move_target_aside(BackupOutcome *outcome) {
 static void back_up_to_dir(BackupThread *thread) {
     BackupOutcome *outcome = &thread->outcome;
     const char *dir = thread->job.dir, *target = buf_text(&outcome->status.target);
-    PlainBackup job = {dir, target, .is_json = true, .is_stopped = &thread->is_stopped,
-                       .free_min = backup_room_needed(dir)};
+    PlainBackup job = {dir, target, .is_json = true, .is_stopped = &thread->is_stopped};
 
     if (path_check_local(slice_of_text(target), &outcome->report) != OK) {
         fail(thread, buf_slice(&outcome->report));
@@ -142,7 +141,7 @@ static void back_up_to_dir(BackupThread *thread) {
         fail(thread, buf_slice(&outcome->report));
         return;
     }
-    outcome->is_on_same_file_system = path_is_on_same_file_system(dir, target);
+    outcome->is_on_same_file_system = shared_space_is_evident(dir, target);
     outcome->status.last_success_ns = outcome->status.last_attempt_ns;
     if (outcome->code == STORE_DAMAGED)
         buf_append_lit(&outcome->status.last_error,
@@ -204,6 +203,7 @@ static BackupThread *backup_thread_new(const Options *options, const char *store
                                .access_key = arena_copy(arena, block->access_key),
                                .secret_key = arena_copy(arena, block->secret_key),
                                .credentials_file = arena_copy(arena, block->credentials_file),
+                               .source = identity.source,
                                .is_of_block = true},
                     .server = arena_copy(arena, options->server_name),
                     .keep_ns = block->keep_ns,

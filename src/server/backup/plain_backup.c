@@ -2,6 +2,7 @@
 
 #include "jetstream/catalog/store_summary.h"
 #include "proto/json_members.h"
+#include "server/backup/backup_room.h"
 #include "server/command/check_command.h"
 #include "server/command/store_report.h"
 #include "store/tool/backup.h"
@@ -36,7 +37,7 @@ static Status run_backup(const PlainBackup *job, BackupReport *out_report, Buf *
     Description description = {.key = job->key};
     StoreSummary *summary = &description.summary;
     const BackupOptions options = {job->is_repair, job->is_stopped, describe, &description,
-                                   job->free_min};
+                                   backup_room_needed(job->dir)};
     Status status = backup_run_with(job->dir, job->target, &options, out_report);
     summary->is_backup = true;
     summary->time_ns = out_report->time_ns;
@@ -84,7 +85,7 @@ int plain_backup_run(PlainBackup *job, Buf *out) {
     buf_append(out, buf_slice(&about));
     buf_done(&about);
     store_report_write_path(out, job->is_json, "target", "backed up", job->target);
-    if (path_is_on_same_file_system(job->dir, job->target))
+    if (shared_space_is_evident(job->dir, job->target))
         buf_append(out, job->is_json ? LIT(",\"same_file_system\":true")
                                      : LIT("warning: " BACKUP_ON_SAME_FILE_SYSTEM "\n"));
     if (job->is_repair)

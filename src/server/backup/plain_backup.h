@@ -10,7 +10,6 @@ typedef struct PlainBackup {
     Slice key; /* may be empty */
     bool is_repair, is_json;
     const AtomicCount *is_stopped; /* may be NULL */
-    uint64_t free_min;             /* as in BackupOptions */
     bool is_of_other_store;        /* a result: the target was refused for that */
 } PlainBackup;
 

@@ -11,6 +11,7 @@ typedef struct TargetSettings {
     Slice endpoint, region, ca_file;
     Slice access_key, secret_key;
     Slice credentials_file; /* in the format of ~/.aws/credentials */
+    uint64_t source;        /* s3_backup_source; 0: no server makes the requests */
     bool is_of_block;       /* they are from a server's configuration */
 } TargetSettings;
 

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "front/s3/auth/signing.h"
+#include "front/s3/s3_own_backup.h"
 #include "front/s3/s3_xml.h"
 #include "io/clock.h"
 #include "io/thread.h"
@@ -31,6 +32,7 @@ struct S3Client {
     TlsContext *tls;
     HttpSession *session;
     const char *scheme;
+    uint64_t source; /* as in TargetSettings */
     Buf host;
     Buf root;   /* "/bucket", or empty if the host names the bucket */
     Buf prefix; /* empty, or with a slash at its end */
@@ -137,6 +139,8 @@ static Status send_once(Target *target, const S3Call *call, Buf *out) {
     sign(s3, call, buf_slice(&path), &headers);
     if (strcmp(call->method, "PUT") == 0 && call->body.len == 0) /* libcurl would send none */
         buf_append_lit(&headers, "\nContent-Length: 0");
+    if (strcmp(call->method, "PUT") == 0 && s3->source)
+        buf_printf(&headers, "\n" S3_BACKUP_SOURCE_HEADER ": %llu", (unsigned long long)s3->source);
     const HttpFetch request = {.url = buf_text(&url),
                                .tls = s3->tls,
                                .body = call->body,
@@ -256,6 +260,7 @@ Status target_s3_open(Target *target, const TargetSettings *settings) {
     Slice prefix = slice_from_at(settings->to, strlen("s3://")), bucket = {0};
     target->ops = &ops;
     s3->arena = arena_new_small();
+    s3->source = settings->source;
     const char *fault = s3_address_check_target(settings->to);
     if (fault)
         return target_fail(target, ERR_SYNTAX, "%s", fault);
@@ -285,7 +290,10 @@ Status target_s3_open(Target *target, const TargetSettings *settings) {
 S3Client *target_s3_copy(const Target *target) {
     const S3Client *s3 = target->s3;
     S3Client *copy = mem_alloc(sizeof *copy);
-    *copy = (S3Client){.aws = s3->aws, .tls = tls_context_ref(s3->tls), .scheme = s3->scheme};
+    *copy = (S3Client){.aws = s3->aws,
+                       .tls = tls_context_ref(s3->tls),
+                       .scheme = s3->scheme,
+                       .source = s3->source};
     buf_append(&copy->host, buf_slice(&s3->host));
     buf_append(&copy->root, buf_slice(&s3->root));
     buf_append(&copy->prefix, buf_slice(&s3->prefix));

@@ -91,8 +91,8 @@ static Status await_puts(Upload *upload, size_t left) {
 
 static Status put_chunk(Upload *upload, const char *path, const Chunk *chunk, Slice bytes) {
     if (upload->is_trial)
-        return backup_room_check(upload->request.room, upload->bytes_written += bytes.len);
-    const Status status = backup_room_check(upload->request.room, bytes.len);
+        return backup_room_check(upload->request.room, 0, upload->bytes_written += bytes.len);
+    const Status status = backup_room_check(upload->request.room, upload->bytes_written, bytes.len);
     if (status != OK)
         return status;
     transfers_put(&upload->transfers, upload->request.series, path, chunk, bytes);

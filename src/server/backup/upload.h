@@ -15,7 +15,7 @@ typedef struct UploadRequest {
     Series series;
     bool is_repair;
     bool may_pack; /* else only if the previous backup has packed chunks */
-    const BackupRoom *room;
+    BackupRoom *room;
 } UploadRequest;
 
 /* Of the manifest's name it sets series, time, bytes, and the state to BACKUP_OK or BACKUP_DAMAGED.

@@ -13,7 +13,9 @@
 #include "store/format/path.h"
 #include "store/tool/backup_mark.h"
 #include "store/tool/backup_recall.h"
+#include "store/tool/kept_file.h"
 #include "store/tool/needed_positions.h"
+#include "store/tool/shared_space.h"
 #include "store/tool/store_check_files.h"
 #include "store/tool/store_path.h"
 #include "store/tool/store_scan.h"
@@ -38,6 +40,10 @@ typedef struct Backup {
     bool is_end_unreadable; /* of the log: it may hide acknowledged blocks */
     bool is_snapshot;       /* the store may have gone far beyond the copy */
     BackupOptions options;
+    SharedSpace space;  /* with options.free_min */
+    bool has_met_store; /* the run was stopped to leave the store that room */
+    /* Owned paths of the files that this run has made, and that no checkpoint there needs yet. */
+    VEC(char *) unfinished;
 } Backup;
 
 static Status fail(Backup *backup, Status status, const char *why) {
@@ -53,6 +59,37 @@ static Status look_for(const char *path) {
     if (status == OK)
         disk_close(file);
     return status;
+}
+
+/* ERR_FULL: so many more bytes in the target would take the store's own room. */
+static Status check_room(Backup *backup, uint64_t bytes) {
+    uint64_t free_bytes;
+
+    backup->has_met_store = backup->options.free_min &&
+                            disk_free_bytes(backup->scan.dir, &free_bytes, &(uint64_t){0}) == OK &&
+                            free_bytes < backup->options.free_min + bytes &&
+                            shared_space_is_taken(&backup->space, backup->report->bytes_written);
+    return backup->has_met_store
+               ? fail(backup, ERR_FULL,
+                      "the target shares its free space with the store, and the rest of that is "
+                      "left for the store. Back up to another disk")
+               : OK;
+}
+
+/* Before the file is written. */
+static void note_if_new(Backup *backup, const char *path) {
+    if (backup->options.free_min && look_for(path) == ERR_NOT_FOUND)
+        vec_push(&backup->unfinished, mem_copy(path, strlen(path)));
+}
+
+/* A file that cannot be removed is only in the way until a later run completes the backup. */
+static void end_unfinished(Backup *backup, bool removes) {
+    while (backup->unfinished.len) {
+        char *path = backup->unfinished.at[--backup->unfinished.len];
+        if (removes)
+            (void)!disk_remove(path);
+        mem_free(path);
+    }
 }
 
 /* Replaces the target's file atomically. */
@@ -93,7 +130,13 @@ static Status write_checkpoint(Backup *backup, uint64_t generation, Slice bytes)
     bool is_whole = is_whole_checkpoint(bytes);
     bool is_there = is_whole ? has_content(to, bytes) : has_checkpoint(backup, generation);
     backup->report->damaged_checkpoints += !is_whole && !is_there;
-    return is_there ? OK : write_small(backup, to, bytes);
+    if (is_there)
+        return OK;
+    const Status status = check_room(backup, bytes.len);
+    if (status != OK)
+        return status;
+    end_unfinished(backup, false);
+    return write_small(backup, to, bytes);
 }
 
 static Status copy_checkpoint(Backup *backup, uint64_t generation) {
@@ -166,8 +209,28 @@ static Status count_damaged_index_files(Backup *backup) {
     return status;
 }
 
+static Status check_room_for_index_files(Backup *backup) {
+    KeptFiles files = {0};
+    uint64_t sum = 0, bytes;
+    const Status status = backup->options.free_min ? kept_files_list(backup->scan.dir, &files) : OK;
+
+    for (size_t i = 0; i < files.len; i++) {
+        CLEANUP(path_free) char *from = kept_file_path(backup->scan.dir, &files.at[i]);
+        CLEANUP(path_free) char *to = kept_file_path(backup->target, &files.at[i]);
+        if (files.at[i].kind != KEPT_INDEX_FILE || look_for(to) != ERR_NOT_FOUND ||
+            path_file_bytes(from, &bytes) != OK)
+            continue;
+        note_if_new(backup, to);
+        sum += bytes;
+    }
+    vec_done(&files);
+    return status == OK && sum ? check_room(backup, sum) : status;
+}
+
 static Status copy_index_files(Backup *backup) {
-    Status status = backup->options.is_repair ? repair_index_files(backup) : OK;
+    Status status = check_room_for_index_files(backup);
+    if (status == OK && backup->options.is_repair)
+        status = repair_index_files(backup);
     if (status == OK)
         status = store_scan_copy_folder(&backup->scan, "idx", backup->target,
                                         &backup->report->bytes_written);
@@ -205,19 +268,9 @@ static bool is_exact_prefix(const Backup *backup, DiskFile *to, uint64_t size, u
     return is_equal;
 }
 
-static bool leaves_room(const Backup *backup, uint64_t bytes) {
-    uint64_t free_bytes;
-    return !backup->options.free_min ||
-           !path_is_on_same_file_system(backup->scan.dir, backup->target) ||
-           disk_free_bytes(backup->target, &free_bytes, &(uint64_t){0}) != OK ||
-           free_bytes >= backup->options.free_min + bytes;
-}
-
 static Status write_rest(Backup *backup, DiskFile *to, uint64_t size, uint64_t from, uint64_t end) {
-    if (end > size && !leaves_room(backup, end - size))
-        return fail(backup, ERR_FULL,
-                    "the target is on the store's file system, and the rest of that is left for "
-                    "the store. Back up to another disk");
+    if (end > size && check_room(backup, end - size) != OK)
+        return ERR_FULL;
     struct iovec part = {backup->scan.bytes + from, end - from};
     Status status = disk_write(to, &part, 1, from);
     if (status == OK && size > end)
@@ -273,6 +326,7 @@ static Status copy_segment(Backup *backup, const StoreSnapshot *snapshot, uint64
         return OK;
     backup->resume = before;
     backup->report->segments++;
+    note_if_new(backup, path);
     status = write_segment(backup, path, end);
     return status == OK ? OK : fail(backup, status, "log not written");
 }
@@ -596,7 +650,11 @@ static Status run(Backup *backup) {
     if (status != OK)
         return fail(backup, status,
                     status == ERR_BUSY ? "another backup writes there" : "BACKUP.lock not locked");
+    if (backup->options.free_min)
+        backup->space = shared_space_measure(backup->scan.dir, backup->target);
     status = copy_all(backup);
+    end_unfinished(backup, backup->has_met_store);
+    vec_done(&backup->unfinished);
     if (status == OK)
         status = write_super(backup);
     if (status == OK)

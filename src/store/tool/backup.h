@@ -52,7 +52,8 @@ typedef struct BackupOptions {
     /* Called when all is copied: appends JSON members for BACKUP. May be NULL. */
     void (*describe)(void *cookie, const char *target, Buf *out);
     void *cookie;
-    uint64_t free_min; /* of the store's own file system: the run fails rather than take it */
+    uint64_t free_min; /* of the store's volume: the run fails, and removes its new files, rather
+                          than take it */
 } BackupOptions;
 MUST_CHECK Status backup_run_with(const char *dir, const char *target, const BackupOptions *options,
                                   BackupReport *out_report);

@@ -7,6 +7,7 @@ store_sources += files(
   'backup_restore.c',
   'kept_file.c',
   'needed_positions.c',
+  'shared_space.c',
   'store_access.c',
   'store_check.c',
   'store_check_files.c',
