@@ -16,8 +16,13 @@ x-server: &server
     HOLDWATER_BUCKETS: |
       { name: uploads, kind: objects }
       { name: settings, kind: kv, history: 5 }
-    # For backups that leave this machine: s3://bucket/prefix, and the four AWS variables.
+    # For backups that leave this machine: s3://bucket/prefix, and the four BACKUP_AWS variables.
     BACKUP_TO: ${BACKUP_TO:-/backup}
+    BACKUP_AWS_ENDPOINT_URL:
+    BACKUP_AWS_REGION:
+    BACKUP_AWS_ACCESS_KEY_ID:
+    BACKUP_AWS_SECRET_ACCESS_KEY:
+    # These count only without BACKUP_AWS_ACCESS_KEY_ID. Compose prefers your shell's values to those of .env.
     AWS_ENDPOINT_URL:
     AWS_REGION:
     AWS_ACCESS_KEY_ID:

@@ -28,6 +28,11 @@ def the_compose_file_has_logins_s3_and_backups(context):
     deploy(context, "single" if context.servers == 1 else "cluster")
 
 
+@test(servers=(1,))
+def the_aws_variables_of_the_shell_do_not_redirect_the_backups_of_compose(context):
+    deploy(context, "offsite")
+
+
 @test(servers=(3,))
 def the_helm_values_have_logins_s3_and_backups_to_s3(context):
     deploy(context, "helm")

@@ -1,4 +1,4 @@
-"""containers.py BINARY trial|single|cluster|helm: runs a deployment without a container engine.
+"""containers.py BINARY trial|single|cluster|offsite|helm: runs a deployment without a container engine.
 
 Each server has its own network, processes and root folder, with this machine's /usr. Command, user,
 environment, volumes and probes are those of packaging/. Only root can change to the image's user."""
@@ -192,12 +192,24 @@ def trial():
     assert container.run(*HEALTHCHECK).returncode == 0
 
 
-def compose(name):
-    """The single server has a .env from before there was a STORE_KEY."""
-    Path("env").write_text("".join(f"{key}={value}\n" for key, value in SECRETS.items() if (key, name) != ("STORE_KEY", "single")))
+def backup_variables():
+    return dict(re.findall(r"^    ([A-Z_]+)=(\S+)$", GUIDE, re.M))
+
+
+def offsite_server():
+    """A client of its bucket "backups"."""
+    offsite = Container("offsite", [*json.loads(IMAGE["CMD"]), "--s3_port", "9000", "--user", "app", "--pass", "far"])
+    target = offsite.start().until_up().s3("far")
+    target.create_bucket(Bucket="backups")
+    return target
+
+
+def composed(name, variables, shell):
+    """The containers, each with its health check."""
+    Path("env").write_text("".join(f"{key}={value}\n" for key, value in variables.items()))
     words = ["docker-compose", "--env-file", Path("env").absolute(), "-f", ROOT / f"packaging/compose/{name}.yaml", "config"]
     checks = {}
-    for host, service in yaml.safe_load(subprocess.check_output(words, env={"PATH": os.environ["PATH"]}))["services"].items():
+    for host, service in yaml.safe_load(subprocess.check_output(words, env={"PATH": os.environ["PATH"], **shell}))["services"].items():
         # Compose 1 prints "source:target:mode".
         mounts = dict(each.split(":")[:2] if isinstance(each, str) else (each["source"], each["target"]) for each in service["volumes"])
         env = {key: value for key, value in service["environment"].items() if value is not None}
@@ -205,12 +217,28 @@ def compose(name):
         for source in filter(os.path.isabs, mounts):
             shutil.copytree(source, container.path(mounts[source]), dirs_exist_ok=True)
         checks[container] = service["healthcheck"]["test"][1:] if "healthcheck" in service else HEALTHCHECK
+    return checks
+
+
+def compose_with_offsite_backups():
+    """The shell has the variables of the guide to files, which point at the server itself."""
+    target = offsite_server()
+    login = {"ENDPOINT_URL": "http://offsite:9000", "ACCESS_KEY_ID": "app", "SECRET_ACCESS_KEY": "far"}
+    variables = SECRETS | backup_variables() | {name: login[end] for name in backup_variables() for end in login if name.endswith(end)}
+    shell = {"AWS_ENDPOINT_URL": "http://127.0.0.1:9000", "AWS_ACCESS_KEY_ID": "app", "AWS_SECRET_ACCESS_KEY": "app"}
+    start_and_use(list(composed("single", variables, shell)))
+    assert {each["Key"].split("/")[1] for each in target.list_objects_v2(Bucket="backups")["Contents"]} == {"holdwater"}
+
+
+def compose(name):
+    """The single server has a .env from before there was a STORE_KEY."""
+    checks = composed(name, {key: value for key, value in SECRETS.items() if (key, name) != ("STORE_KEY", "single")}, {})
     start_and_use(list(checks))
     for container, check in checks.items():
         until(lambda: container.run(*check).returncode == 0, check)
     assert [container.get(f"/healthz?account=APP&stream={stream}", Authorization=f"Bearer {SECRETS['MONITOR_TOKEN']}")[0] for stream in ("OBJ_uploads", "KV_settings", "KV_other")] == [200, 200, 404]
     line = re.search(rf"-f {name}.yaml run --rm (\S+) ([^`\n]*)", GUIDE)
-    assert line[1] in ("$name", host)
+    assert line[1] in ("$name", container.root.name)
     lose_and_restore({container: [line[2].replace("$name", container.root.name).split()] for container in checks})
 
 
@@ -225,10 +253,8 @@ def helm():
     assert [ports[port["targetPort"]] for port in service["spec"]["ports"]] == [4222, 9000]
     assert "{runAsUser}:{fsGroup}".format(**pod["securityContext"]) == IMAGE["USER"]
 
-    offsite = Container("offsite", [*json.loads(IMAGE["CMD"]), "--s3_port", "9000", "--user", "app", "--pass", "far"])
-    target = offsite.start().until_up().s3("far")
-    target.create_bucket(Bucket="backups")
-    secret = SECRETS | dict(re.findall(r"^    ([A-Z_]+)=(\S+)$", GUIDE, re.M))
+    target = offsite_server()
+    secret = SECRETS | {name.replace("BACKUP_AWS_", "AWS_"): text for name, text in backup_variables().items()}
     secret |= {"AWS_ENDPOINT_URL": "http://offsite:9000", "AWS_ACCESS_KEY_ID": "app", "AWS_SECRET_ACCESS_KEY": "far"}
 
     def value(variable, name):
@@ -276,7 +302,7 @@ def main():
         shutil.copy(binary + "-client", "bin")
         os.symlink("holdwater", "bin/nats-server")
         try:
-            {"trial": trial, "helm": helm}.get(scenario, lambda: compose(scenario))()
+            {"trial": trial, "helm": helm, "offsite": compose_with_offsite_backups}.get(scenario, lambda: compose(scenario))()
         finally:
             for log in Path().glob("*.log"):
                 print(f"{log}:\n{log.read_text(errors='replace')[-1500:]}", flush=True)
