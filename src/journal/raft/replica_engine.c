@@ -177,6 +177,8 @@ static void on_send(void *cookie, const ConsensusMessage *message) {
         return;
     if (sent.type == CONSENSUS_PREVOTE && replica_lets_others_stand(replica))
         return;
+    if (sent.type == CONSENSUS_APPEND && replica_skips_append(replica, &sent))
+        return;
     if (sent.type == CONSENSUS_VOTE)
         replica_note_candidacy(replica, &sent);
     if (sent.type == CONSENSUS_HEARTBEAT_REPLY)
@@ -367,6 +369,7 @@ void replica_pump(Replica *replica) {
 static void ask_reads(Replica *replica) {
     uint64_t request = ++replica->request;
     replica->has_new_reads = false;
+    replica->has_asked = replica->group->id != 0;
     replica->read_ticks = 0;
     LIST_FOR_EACH(link, &replica->reads) {
         JournalRead *read = CONTAINER_OF(link, JournalRead, link);
@@ -428,7 +431,8 @@ static void make_up_ticks(Replica *replica) {
 }
 
 static void tick(Replica *replica) {
-    replica->is_tick_due = false;
+    replica->is_tick_due = replica->has_asked = false;
+    replica->probed = 0;
     replica_pace_on_tick(replica);
     let_old_go(replica);
     const Log *log = replica->journal->store->log;
@@ -492,7 +496,8 @@ static void run_engine(Replica *replica) {
     } else if (can_go_on(replica) && replica->stand_ticks && replica_has_met_founders(replica)) {
         stand(replica);
     }
-    if (can_go_on(replica) && replica->is_tick_due)
+    const bool has_tick = replica->is_tick_due;
+    if (can_go_on(replica) && has_tick)
         tick(replica);
     if (can_go_on(replica) && replica->is_send_fetched && replica_end_fetch(replica))
         (void)replica_called(replica, consensus_fetched(replica->engine));
@@ -500,8 +505,10 @@ static void run_engine(Replica *replica) {
         ask_reads(replica);
     if (can_go_on(replica))
         (void)tell_synced(replica);
+    replica->is_asking = replica->has_asked && !has_tick;
     if (can_go_on(replica))
         replica_pump(replica);
+    replica->is_asking = false;
     if (replica->paced.len)
         replica_pace_run(replica);
 }

@@ -252,6 +252,9 @@ typedef struct Replica {
     List reads; /* JournalRead */
     uint64_t request;
     bool has_new_reads, is_tick_due;
+    bool is_asking;  /* the heartbeats of this pump are only for reads */
+    bool has_asked;  /* for reads, since the last tick */
+    uint64_t probed; /* a bit for each server that has got an empty append since then */
     unsigned read_ticks, kept_ticks, stand_ticks;
     uint64_t missed_ticks; /* in the queue of a start; the next tick makes up for them */
     uint64_t kept_last;    /* entries up to it are waiting for long at the next look */
@@ -490,6 +493,10 @@ ReplicaHeard *replica_heard_of(const Replica *replica, uint64_t peer);
 /* replica_urgency.c */
 bool replica_has_readers(const Replica *replica);
 bool replica_is_urgent(const Replica *replica, const ConsensusMessage *message);
+/* False: other voters are further, and enough for a majority. */
+bool replica_is_asked_first(const Replica *replica, uint64_t to);
+/* True: that append need not go. */
+bool replica_skips_append(Replica *replica, const ConsensusMessage *append);
 bool replica_notice_is_urgent(const Replica *replica, uint64_t to);
 
 static inline bool is_prevote_grant(const ConsensusMessage *message) {

@@ -12,6 +12,7 @@ typedef struct Outgoing {
     ConsensusMessage message;
     Shared *fill;       /* a record that is no entry; may be NULL */
     MemberList members; /* of message */
+    bool is_question;   /* a heartbeat that only asks for a read index */
 } Outgoing;
 
 struct Outbox {
@@ -84,6 +85,7 @@ void replica_send(Replica *replica, const ConsensusMessage *message) {
     if (replica->journal->wire == NULL)
         return;
     Outgoing out = {.replica = replica, .message = *message};
+    out.is_question = replica->is_asking && message->type == CONSENSUS_HEARTBEAT && message->asker;
     if (!replica_quiet_on_send(replica, &out.message))
         return;
     if (message->type == CONSENSUS_SNAPSHOT) {
@@ -212,6 +214,9 @@ void replicas_send(Journal *journal) {
     const ReplicaWire *wire = journal->wire;
     for (size_t i = 0; outbox && i < outbox->messages.len; i++) {
         Outgoing *out = &outbox->messages.at[i];
+        if (out->replica && out->is_question &&
+            !replica_is_asked_first(out->replica, out->message.to))
+            out->replica = NULL;
         bool is_urgent = out->replica && replica_is_urgent(out->replica, &out->message);
         if (out->replica)
             send_witness(journal, out, is_urgent);

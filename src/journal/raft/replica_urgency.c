@@ -2,7 +2,10 @@
  * fresh only while clients read from it. The wire may collect everything else for a moment, so the
  * other followers wake, write and sync once for several appends.
  *
- * A follower with readers says so by is_forced of its append replies. */
+ * A follower with readers says so by is_forced of its append replies.
+ *
+ * Deliveries ask for a read index many times between two ticks, and that too needs only a majority.
+ * The heartbeats of the next tick repeat the question to all. */
 #include "io/clock.h"
 #include "journal/raft/replica_private.h"
 
@@ -45,6 +48,38 @@ static bool is_in_majority(const Replica *replica, uint64_t to) {
         ahead += !all[i].is_learner && all[i].replica != replica->id && is_ahead(&all[i], &all[at]);
     }
     return !all[at].is_learner && ahead < voters / 2;
+}
+
+bool replica_is_asked_first(const Replica *replica, uint64_t to) {
+    ConsensusProgress all[REPLICA_MEMBERS_MAX];
+    size_t count =
+        replica->engine ? consensus_progress(replica->engine, all, REPLICA_MEMBERS_MAX) : 0;
+    size_t at = 0, voters = 0, ahead = 0;
+
+    if (count > REPLICA_MEMBERS_MAX)
+        return true;
+    while (at < count && all[at].replica != to)
+        at++;
+    if (at == count)
+        return true;
+    for (size_t i = 0; i < count; i++) {
+        voters += !all[i].is_learner;
+        ahead += !all[i].is_learner && all[i].replica != replica->id &&
+                 all[i].durable > all[at].durable && !replica_is_away(replica, all[i].replica);
+    }
+    return !all[at].is_learner && ahead < voters / 2;
+}
+
+/* While entries are in flight, the engine answers each reply to a heartbeat with an empty append,
+ * which would show a loss. One in a tick is enough for that. */
+bool replica_skips_append(Replica *replica, const ConsensusMessage *append) {
+    const uint64_t bit = UINT64_C(1) << (append->to >> 32) % 64;
+
+    if (append->count || !replica->has_asked)
+        return false;
+    const bool is_repeat = replica->probed & bit;
+    replica->probed |= bit;
+    return is_repeat;
 }
 
 bool replica_is_urgent(const Replica *replica, const ConsensusMessage *message) {
