@@ -17,13 +17,21 @@ enum { EXTRA_GROUPS_MAX = 300 };
 #define ANNOUNCE_NS ((uint64_t)1 * NS_PER_S)
 
 /* The clients of a former leader's consumers may be on other servers, so the links must stay until
- * they have been told. */
+ * they have been told. A delivery that waits for its commit counts against max_deliver, so it must
+ * leave too. */
 static void visit(Gather *gather, Worker *here) {
     HandOver *hand_over = CONTAINER_OF(gather, HandOver, gather);
     if (here->jetstream == NULL)
         return;
     hand_over->under_way += step_down_all(here->jetstream);
     hand_over->under_way += here->jetstream->ending_sets;
+    here->jetstream->is_stopping = hand_over->is_stopping;
+    hand_over->under_way += hand_over->is_stopping && here->jetstream->unsent_bytes > 0;
+}
+
+static void look(HandOver *hand_over, Worker *main) {
+    hand_over->is_stopping = hand_over->done != NULL;
+    gather_start(&hand_over->gather, main);
 }
 
 static uint64_t deadline_ns(const Worker *main, size_t groups) {
@@ -37,6 +45,7 @@ static void finish(Gather *gather) {
     HandOver *hand_over = CONTAINER_OF(gather, HandOver, gather);
     Worker *main = gather->main;
 
+    hand_over->under_way += hand_over->done && !hand_over->is_stopping; /* it looks once more */
     if (hand_over->under_way < hand_over->fewest) {
         hand_over->fewest = hand_over->under_way;
         hand_over->until_ns = deadline_ns(main, hand_over->under_way);
@@ -50,8 +59,8 @@ static void finish(Gather *gather) {
 }
 
 static void on_timer(Timer *timer) {
-    Gather *gather = &CONTAINER_OF(timer, HandOver, timer)->gather;
-    gather_start(gather, gather->main);
+    HandOver *hand_over = CONTAINER_OF(timer, HandOver, timer);
+    look(hand_over, hand_over->gather.main);
 }
 
 static void on_announce_mail(Worker *here, Mail *mail) {
@@ -85,5 +94,5 @@ void hand_over_start(HandOver *hand_over, Worker *main, void (*done)(void *cooki
     hand_over->is_running = true;
     hand_over->gather = (Gather){.visit = visit, .finish = finish};
     timer_init(&hand_over->timer, on_timer);
-    gather_start(&hand_over->gather, main);
+    look(hand_over, main);
 }

@@ -9,6 +9,7 @@ typedef struct HandOver { /* zero at first; private */
     Gather gather;
     Timer timer;
     bool is_running;
+    bool is_stopping; /* done was set when this look began */
     size_t under_way;
     size_t fewest; /* of all looks so far */
     uint64_t until_ns;

@@ -1,6 +1,7 @@
 """Consumers of replicated streams."""
 
 import json
+import signal
 
 from replicas import configure, lead_from, until_on
 from rig import ask, healthy_cluster, store
@@ -178,3 +179,28 @@ def the_pulls_of_very_many_consumers_end_before_their_leader_leaves(context):
         cluster["n2"].stop()
         for _ in names:
             assert wire.take(lambda op: getattr(op, "subject", "") == inbox).headers.startswith("NATS/1.0 409 Leadership Change")
+
+
+def leader_of_stream(member):
+    return member.get("/jsz?streams=true")["account_details"][0]["stream_detail"][0]["cluster"].get("leader")
+
+
+@test(only_ours=True)
+def a_leader_without_a_majority_hands_out_no_job(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        configure(wire, "CREATE", "S", 3)
+        store(wire, "S", "job")
+        limits = {"ANY": -1, "ONCE": 1}
+        for name, max_deliver in limits.items():
+            create(wire, "S", name, durable_name=name, ack_policy="explicit", max_deliver=max_deliver)
+        lead_from(wire, "S", "n1")
+        others = (cluster["n2"], cluster["n3"])
+        for member in others:
+            member.signal(signal.SIGSTOP)
+        with cluster["n1"].wire() as worker:
+            for name in limits:
+                worker.pub(f"$JS.API.CONSUMER.MSG.NEXT.S.{name}", "1", worker.new_inbox())
+            until(lambda: leader_of_stream(cluster["n1"]) != "n1", "n1 resigns")
+            assert not [op for op in worker.flush() if getattr(op, "data", b"")]
+        for member in others:
+            member.signal(signal.SIGCONT)

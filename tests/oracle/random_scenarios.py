@@ -144,10 +144,12 @@ class Random:
 
     def op_pull(self):
         main, batch = self.trial.main, self.rng.choice([1, 2, 5, 10])
-        subject = f"$JS.API.CONSUMER.MSG.NEXT.{self.stream_name()}.{self.consumer_name()}"
+        stream = self.stream_name()
+        subject = f"$JS.API.CONSUMER.MSG.NEXT.{stream}.{self.consumer_name()}"
         body = {"batch": batch, "no_wait": True, **some(self.rng, [("max_bytes", [5000]), ("group", ["A", "B"]), ("x", [1]), ("min_pending", [3])], 0, 1)}
         reply = main.new_inbox()
         main.pub(subject, json.dumps(body), reply)
+        main.api(f"STREAM.INFO.{stream}")  # waits for the sync that a delivery with max_deliver needs
         self.trial.note("pull", subject, body)
         while True:
             msg = main.take(lambda op: isinstance(op, Msg) and op.sid == main.inbox_sid, 0.08)

@@ -55,6 +55,7 @@ own_wraps = {
   'abandoned_try_test': ['-Wl,--wrap=block_cache_get'],
   'consumer_crowd_test': ['-Wl,--wrap=consumer_start,--wrap=consumer_delta_free,--wrap=pending_find',
     '-Wl,--wrap=consumer_set_save_one,--wrap=memmove'],
+  'consumer_model_test': ['-Wl,--wrap=delivery_send'],
   'consumer_turns_test': ['-Wl,--wrap=mem_free,--wrap=consumer_on_stream_config',
     '-Wl,--wrap=consumer_pass_purged,--wrap=delivery_send,--wrap=msg_scan_next_up',
     '-Wl,--wrap=bus_has_interest,--wrap=bus_is_congested'],

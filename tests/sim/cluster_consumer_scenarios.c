@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "cluster_stage.h"
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/consumer/unsent.h"
 #include "jetstream/stream/handoff.h"
 #include "jetstream/stream/replica/stream_repair.h"
 #include "jetstream/stream/roster.h"
@@ -533,7 +534,8 @@ static void compare_with_the_log(void) {
     for (size_t i = 0; i < stream->serving->all.len; i++) {
         const Consumer *serving = stream->serving->all.at[i];
         const Consumer *logged = consumer_set_find(stream->consumers, consumer_name(serving));
-        if (!serving->is_logged || (serving->delta && !delta_is_empty(&serving->delta->writer)))
+        if (!serving->is_logged || !unsent_is_empty(serving) ||
+            (serving->delta && !delta_is_empty(&serving->delta->writer)))
             continue;
         if (!logged || digest(logged) != digest(serving))
             seed_fail("%.*s is not as its entries tell", SLICE_ARG(consumer_name(serving)));

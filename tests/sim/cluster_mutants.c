@@ -38,6 +38,11 @@ const ClusterMutant cluster_mutants[CLUSTER_MUTATIONS] = {
     [EXPIRE_WITHOUT_ENTRY] = {"expire messages without an entry"},
     [READ_WITHOUT_QUORUM] = {"confirm a read without a quorum", "quiet_leader_is_cut_off"},
     [REFUSE_WITHOUT_QUORUM] = {"refuse a swap without a quorum", "cut_off_leader_refuses_no_swap"},
+    [DELIVER_WITHOUT_QUORUM] = {"deliver without a quorum", "deposed_leader_repeats_no_acked_job"},
+    [DELIVER_BY_AN_EARLIER_QUORUM] = {"deliver by a quorum from before the decision",
+                                      "leader_freezes_in_a_confirmation"},
+    [DELIVER_BEFORE_COMMIT] = {"deliver before the commit despite max_deliver",
+                               "max_deliver_outlives_the_leader"},
     [MISS_NO_PULSE] = {"never miss a server", "quiet_leader_dies"},
     [FILL_WITHOUT_REMOVALS] = {"fill without the list of removed messages",
                                "snapshot_meets_entries"},
@@ -187,9 +192,18 @@ void mutant_replica_cut(Replica *replica, uint64_t index) {
 WRAP(journal_confirm);
 void mutant_journal_confirm(Journal *journal, JournalGroup *group, JournalRead *read) {
     real_journal_confirm(journal, group, read);
-    if ((cluster_mutation == READ_WITHOUT_QUORUM || cluster_mutation == REFUSE_WITHOUT_QUORUM) &&
-        group->replica)
+    if (!group->replica)
+        return;
+    if (cluster_mutation == READ_WITHOUT_QUORUM || cluster_mutation == REFUSE_WITHOUT_QUORUM ||
+        (cluster_mutation == DELIVER_WITHOUT_QUORUM && group->id))
         read->index = group->index_applied;
+    if (cluster_mutation == DELIVER_BY_AN_EARLIER_QUORUM && group->id)
+        read->request = group->replica->request;
+}
+
+WRAP(consumer_limits_deliveries);
+bool mutant_consumer_limits_deliveries(const Consumer *consumer) {
+    return cluster_mutation != DELIVER_BEFORE_COMMIT && real_consumer_limits_deliveries(consumer);
 }
 
 WRAP(stream_fill_write);

@@ -35,6 +35,7 @@ extern const ClusterScenario cluster_scenarios[], cluster_loss_scenarios[], clus
     cluster_state_scenarios[], cluster_consumer_scenarios[], cluster_account_scenarios[],
     cluster_clock_scenarios[], cluster_read_scenarios[], cluster_disk_scenarios[],
     cluster_pair_scenarios[], cluster_erase_scenarios[], cluster_stale_scenarios[];
+extern const ClusterScenario cluster_delivery_scenarios[];
 extern const ClusterScenario cluster_handoff_scenarios[];
 extern const ClusterScenario cluster_dedup_scenarios[], cluster_object_scenarios[];
 extern const ClusterScenario cluster_operator_scenarios[], cluster_last_copy_scenarios[],

@@ -71,10 +71,18 @@ static bool are_equal(const ModelEvent *a, const ModelEvent *b) {
            (a->status == b->status || (a->status && b->status && !strcmp(a->status, b->status)));
 }
 
-/* The first one that the model expects of that consumer, taken out. */
-static bool next_expected(unsigned c, ModelEvent *out_event) {
+static bool is_advisory(const ModelEvent *event) {
+    return event->kind == EVENT_MAX_DELIVERIES || event->kind == EVENT_PAUSE;
+}
+
+/* The first one that the model expects of the consumer of came, taken out. With max_deliver,
+ * messages wait for their commit and statuses behind them, so an advisory may overtake both. */
+static bool next_expected(const ModelEvent *came, ModelEvent *out_event) {
+    const unsigned c = came->consumer;
+    const bool may_overtake = is_advisory(came) && delivery.now.consumers[c].max_deliver;
     for (unsigned i = 0; i < delivery.expected_len; i++)
-        if (delivery.expected[i].consumer == c) {
+        if (delivery.expected[i].consumer == c &&
+            (!may_overtake || is_advisory(&delivery.expected[i]))) {
             *out_event = delivery.expected[i];
             delivery.expected_len--;
             memmove(&delivery.expected[i], &delivery.expected[i + 1],
@@ -102,7 +110,7 @@ void hear_judge(void) {
     for (unsigned i = 0; i < delivery.came_len && !life_is_over(); i++) {
         const ModelEvent *event = &delivery.came[i];
         show(have, sizeof have, event);
-        if (!next_expected(event->consumer, &want))
+        if (!next_expected(event, &want))
             seed_fail("came: %s", have);
         show(expected, sizeof expected, &want);
         if (!are_equal(event, &want))

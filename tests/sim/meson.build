@@ -105,6 +105,7 @@ if has_clusters
   mutated_calls += ['census_take', 'consumer_set_on_stored', 'group_health', 'health_visit', 'origin_check_admits', 'journal_is_behind', 'puback_send', 'retained_on_removed', 'stream_enforce_limits', 'stream_expire', 'stream_group_ops']
   mutated_calls += ['blob_fingerprint', 'catch_up_is_done', 'witness_has_dropped_block', 'serve_obstacles', 'stream_awaits_next_leader']
   mutated_calls += ['journal_lock_first', 'journal_note_commit', 'txn_on_applied', 'txn_on_overdue']
+  mutated_calls += ['bus_publish', 'consumer_limits_deliveries', 'consumer_reset', 'delivery_send']
   mutated_calls += ['bucket_change_refuse_outdated', 'object_chunks_release', 'object_commit']
   mutated_calls += ['piece_sweep_release', 'stream_is_cut_off_read_replica', 'sequence_jump_is_wanted']
   cluster_sim_test = executable(
@@ -117,6 +118,8 @@ if has_clusters
     'cluster_clock_scenarios.c',
     'cluster_consumer_scenarios.c',
     'cluster_dedup_scenarios.c',
+    'cluster_deliveries.c',
+    'cluster_delivery_scenarios.c',
     'cluster_disk_scenarios.c',
     'cluster_failover.c',
     'cluster_failover_scenarios.c',

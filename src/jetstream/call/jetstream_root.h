@@ -137,6 +137,8 @@ struct JetStream {
     Map mirrors;                 /* catalog/alternates.c */
     Map64 step_downs;            /* catalog/meta/step_down.c: those under way */
     size_t ending_sets;          /* of consumers, which tell their clients of their end in steps */
+    size_t unsent_bytes;         /* consumer/unsent.c: of the deliveries that wait */
+    bool is_stopping;            /* the server does, so no further delivery waits for its commit */
     /* NULL or: takes a call to the next leader, as this server lost the lead before it wrote it. */
     void (*retry_unwritten)(ApiCall *call);
     /* In a cluster, what consumers need of their stream's group. */

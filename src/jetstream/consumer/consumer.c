@@ -10,6 +10,7 @@
 #include "jetstream/consumer/pull.h"
 #include "jetstream/consumer/push.h"
 #include "jetstream/consumer/start_search.h"
+#include "jetstream/consumer/unsent.h"
 #include "journal/raft/replica.h"
 #include "proto/subject.h"
 
@@ -307,6 +308,7 @@ void consumer_free(Consumer *consumer) {
         return;
     if (!consumer->is_gone)
         leave_set(consumer);
+    unsent_free(consumer);
     stop_waiting(consumer);
     consumer_delta_free(consumer);
     push_free(consumer);
@@ -327,6 +329,7 @@ static void withdraw(Consumer *consumer) {
     ConsumerSet *set = consumer->set;
     leave_set(consumer);
     consumer->is_gone = true;
+    unsent_free(consumer);
     stop_waiting(consumer);
     if (consumer->push)
         push_stop(consumer);
@@ -338,6 +341,7 @@ static void withdraw(Consumer *consumer) {
 void consumer_remove(Consumer *consumer) {
     ConsumerSet *set = consumer->set;
     ASSERT(!consumer->is_gone);
+    unsent_end(consumer);
     if (consumer_pulls_at_most(consumer) <= PULLS_ENDED_AT_ONCE && !worker_is_spent(set->home))
         pull_end_all(consumer, PULL_END_DELETED);
     if (consumer->push && consumer_config(consumer)->sourcing)
@@ -636,6 +640,7 @@ void consumer_on_stream_config(Consumer *consumer) {
 }
 
 static void reset(Consumer *consumer, uint64_t seq, DeliverPolicy policy) {
+    unsent_take_back(consumer);
     consumer_will_change(consumer);
     consumer_forget_acks(consumer);
     consumer_lower_marks(consumer);

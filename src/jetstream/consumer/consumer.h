@@ -2,7 +2,7 @@
  *
  * All on the stream's home. Parts that most consumers lack are allocated when first needed: an idle
  * watcher stays below 1 KB. Deliveries act in memory at once and are logged at the end of the turn,
- * or with their acks (DELIVERY_WAIT_NS).
+ * or with their acks (DELIVERY_WAIT_NS). Their messages may have to wait (unsent.h).
  * Acks of a logged consumer are logged too, and act when that entry is applied; an unlogged
  * consumer (memory stream, or mem_storage) acts at once. A restart ends it, unless its stream's
  * roster has its definition. */
@@ -66,9 +66,9 @@ typedef struct Pacing {
 } Pacing;
 
 /* The log has one write in flight, so an ack that comes during the sync of its delivery waits for
- * two syncs. While a consumer's acks come within this time, a first delivery waits as long for an
- * entry to share. A leader that dies meanwhile leaves it unlogged. It is shorter than a step-down.
- */
+ * two syncs. While a consumer's acks come within this time, a first delivery that was sent waits as
+ * long for an entry to share. A leader that dies meanwhile leaves it unlogged. It is shorter than a
+ * step-down. */
 #define DELIVERY_WAIT_NS ((uint64_t)5 * NS_PER_MS)
 
 /* What is to be logged at the end of the turn. */
@@ -88,6 +88,8 @@ typedef struct Push Push;
 typedef struct Priority Priority;
 typedef struct Stub Stub;
 typedef struct Hosting Hosting;
+typedef struct Unsent Unsent;
+typedef struct UnsentSet UnsentSet;
 
 struct Consumer {
     Worker *home;
@@ -133,6 +135,7 @@ struct Consumer {
     FilterLinks *links; /* of several */
     Link behind;        /* in set->behind unless quiet */
     Delta *delta;       /* NULL when nothing need be applied later */
+    Unsent *unsent;     /* NULL until a delivery has waited */
     Pacing *pacing;
     Priority *priority;
     Listing *listing; /* NULL unless it is a watcher that has initial values left */
@@ -202,6 +205,7 @@ struct ConsumerSet {
     struct ConsumerSaving *saving; /* NULL: none is under way */
     uint32_t save_round;
     struct ConsumerCopying *copying; /* NULL: no copy is made ahead */
+    UnsentSet *unsent;               /* NULL until a delivery has waited */
     List archivings;                 /* consumer_archiving.h */
     /* Of Stream.consumers; each may be NULL. This set passes on to local what it hears of the
      * stream. */
@@ -398,13 +402,14 @@ typedef struct Delivery {
     Slice headers, payload; /* after headers_only */
     Slice ack_subject;
     size_t bytes;                             /* as limits count them */
+    bool has_byte_limit;                      /* its pull has max_bytes */
     char ack_text[ACK_START_BYTES_MAX + 128]; /* and five numbers */
 } Delivery;
 /* Headers that must be made lie in the turn arena. */
 void delivery_prepare(Delivery *delivery, const Consumer *consumer, const StoredMsg *msg,
                       uint32_t deliveries, uint64_t num_pending);
-/* pin: NULL = no pin header. */
-void delivery_send(const Delivery *delivery, const Consumer *consumer, Slice to, const Slice *pin);
+/* Now or later (unsent.h). pin: NULL = no pin header. */
+void delivery_send(const Delivery *delivery, Consumer *consumer, Slice to, const Slice *pin);
 /* A message of headers only: status is "404 No Messages" and the like; extra are whole lines. */
 void consumer_send_status(const Consumer *consumer, Slice to, Slice reply, Slice status,
                           Slice extra);
@@ -416,6 +421,8 @@ void consumer_send_empty(const Consumer *consumer, Slice to);
 /* How long the n-th delivery may take; 0 = for ever. */
 int64_t consumer_wait_of(const ConsumerConfig *config, uint32_t deliveries);
 int64_t consumer_ack_wait(const Consumer *consumer, uint32_t deliveries);
+/* The entry is due one whole wait from now. */
+void consumer_begin_ack_wait(Consumer *consumer, PendingEntry *entry);
 /* After a change of the config: deadlines of what is pending follow the new waits; with is_due all
  * of it is delivered again at once. O(pending). */
 void consumer_redate(Consumer *consumer, const ConsumerConfig *old, bool is_due);
@@ -449,6 +456,8 @@ void consumer_ack_up_to(Consumer *consumer, uint64_t dseq, uint64_t sseq, Slice 
 /* consumer_apply.c */
 void consumer_log_op(Consumer *consumer, DeltaKind kind, uint64_t dseq, uint64_t sseq,
                      uint64_t count);
+/* A delivery has left. If it is not logged yet, it is soon. */
+void consumer_log_sent(Consumer *consumer);
 void consumer_log_reply(Consumer *consumer, Slice reply);
 /* What was collected is proposed now. */
 void consumer_log_flush(Consumer *consumer);
@@ -535,6 +544,8 @@ bool consumer_set_logs(const ConsumerSet *set, const ConsumerConfig *config);
 /* The same for a request. Where replicas can host it, an ordered consumer is not logged, whatever
  * its storage. */
 bool consumer_set_will_log(const ConsumerSet *set, const ConsumerConfig *config);
+/* It has max_deliver, and is no ordered consumer, which sets that only to get no redeliveries. */
+bool consumer_limits_deliveries(const Consumer *consumer);
 /* Whether the stream's roster keeps the definition of such a consumer, which is not logged. */
 bool consumer_set_enrolls(const ConsumerSet *set, const ConsumerConfig *config);
 /* Whether an update, a pause or its deletion takes an entry. */

@@ -186,10 +186,7 @@ static void unflag_acking(Consumer *consumer, PendingEntry *entry) {
         return;
     entry->flags &= ~(uint32_t)PENDING_ACKING;
     acks->acking--;
-    int64_t wait_ns = consumer_ack_wait(consumer, entry->deliveries);
-    pending_set_due(&acks->pending, entry,
-                    wait_ns > 0 ? consumer->home->now_ns + (uint64_t)wait_ns : 0);
-    consumer_arm(consumer, entry->due_ns);
+    consumer_begin_ack_wait(consumer, entry);
 }
 
 void consumer_ack_refused(Consumer *consumer, DeltaKind kind, uint64_t sseq) {
@@ -352,10 +349,7 @@ static void progress(Consumer *consumer, const AckTokens *tokens) {
     PendingEntry *entry = find_pending(consumer, tokens->sseq);
     if (entry == NULL || entry->flags & (PENDING_ACKING | PENDING_QUEUED))
         return;
-    int64_t wait_ns = consumer_ack_wait(consumer, entry->deliveries);
-    pending_set_due(&consumer->acks->pending, entry,
-                    wait_ns > 0 ? consumer->home->now_ns + (uint64_t)wait_ns : 0);
-    consumer_arm(consumer, entry->due_ns);
+    consumer_begin_ack_wait(consumer, entry);
     consumer_log_op(consumer, DELTA_REDELIVERED, consumer->delivered.dseq, entry->sseq,
                     entry->deliveries);
 }

@@ -6,6 +6,7 @@
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/counted_reply.h"
 #include "jetstream/consumer/hosting_private.h"
+#include "jetstream/consumer/unsent.h"
 
 /* These take as long as so many more usual entries (journal_count_work). */
 enum { PUT_WORK = 15, DELETE_WORK = 3 };
@@ -107,7 +108,7 @@ static void retell(Consumer *consumer) {
     *since = whole;
 }
 
-/* An unlogged delivery would not count against max_deliver. */
+/* With max_deliver, the message waits for the entry. */
 static bool may_delivery_wait(const Consumer *consumer) {
     return consumer->delta->has_fast_acks && consumer_config(consumer)->max_deliver <= 0 &&
            !consumer->is_deleting && stream_may_delay_deliveries(consumer_stream(consumer));
@@ -121,9 +122,17 @@ void consumer_log_op(Consumer *consumer, DeltaKind kind, uint64_t dseq, uint64_t
         return;
     Delta *delta = consumer_need_delta(consumer);
     delta_add(&delta->writer, &(DeltaOp){kind, dseq, sseq, count});
-    if (kind == DELTA_DELIVERED && (task_is_listed(&delta->soon) || timer_is_set(&delta->late)))
+    if (kind == DELTA_DELIVERED && (task_is_listed(&delta->soon) || may_delivery_wait(consumer)))
         return;
-    if (kind == DELTA_DELIVERED && may_delivery_wait(consumer))
+    worker_run_this_turn(consumer->home, &delta->soon);
+}
+
+void consumer_log_sent(Consumer *consumer) {
+    Delta *delta = consumer->delta;
+    if (delta == NULL || delta_is_empty(&delta->writer) || task_is_listed(&delta->soon) ||
+        timer_is_set(&delta->late))
+        return;
+    if (may_delivery_wait(consumer))
         timer_set(consumer->home, &delta->late, consumer->home->now_ns + DELIVERY_WAIT_NS);
     else
         worker_run_this_turn(consumer->home, &delta->soon);
@@ -152,7 +161,8 @@ static void refuse_ops(Consumer *consumer, Slice payload) {
         consumer->is_untold |= op.kind == DELTA_DELIVERED || op.kind == DELTA_REDELIVERED ||
                                op.kind == DELTA_MAX_DELIVERED || op.kind == DELTA_POSITION;
     }
-    if (consumer->is_untold && !consumer_tracks_acks(consumer)) /* no redelivery will tell it */
+    /* No redelivery will tell a position, or a delivery that has yet to leave. */
+    if (consumer->is_untold && (!consumer_tracks_acks(consumer) || !unsent_is_empty(consumer)))
         consumer_arm(consumer, consumer->home->now_ns + PROPOSE_AGAIN_NS);
 }
 
@@ -238,6 +248,10 @@ static void answer_reset(Consumer *consumer, ApiCall *call) {
 }
 
 void consumer_propose_reset(Consumer *consumer, uint64_t seq, bool consumes, ApiCall *call) {
+    if (!consumer_tracks_acks(consumer) && !unsent_is_empty(consumer) &&
+        !consumer_is_resetting(consumer))
+        consumer_log_op(consumer, DELTA_POSITION, consumer->delivered.dseq,
+                        consumer->delivered.sseq, 0);
     consumer_log_flush(consumer);
     if (!consumer->is_logged) {
         take_reset(consumer, seq, consumes);
@@ -369,10 +383,14 @@ static void apply_op(Consumer *consumer, const DeltaOp *op, int64_t time_ns, boo
     case DELTA_REDELIVERED:
         if (is_recovery)
             replay_delivery(consumer, op, time_ns);
+        else
+            unsent_on_commit(consumer, op->dseq);
         break;
     case DELTA_POSITION:
         if (is_recovery)
             replay_delivery(consumer, op, time_ns);
+        else
+            unsent_on_commit(consumer, op->dseq);
         consume_up_to(consumer, op->sseq);
         break;
     case DELTA_ACK:
@@ -390,6 +408,8 @@ static void apply_op(Consumer *consumer, const DeltaOp *op, int64_t time_ns, boo
             replay_delay(consumer, op);
         break;
     case DELTA_RESET:
+        if (!is_recovery) /* it has decided on no delivery since it proposed this */
+            unsent_on_commit(consumer, UINT64_MAX);
         end_reset(consumer);
         if (op->sseq > 0)
             take_reset(consumer, op->sseq, op->count == 1);

@@ -95,6 +95,12 @@ bool consumer_set_will_log(const ConsumerSet *set, const ConsumerConfig *config)
            !(is_ordered(config) && hosting_is_possible(set->stream));
 }
 
+bool consumer_limits_deliveries(const Consumer *consumer) {
+    const ConsumerConfig *config = consumer_config(consumer);
+    return config->max_deliver > 0 && !config->direct &&
+           (consumer->is_durable || !is_ordered(config));
+}
+
 bool consumer_set_enrolls(const ConsumerSet *set, const ConsumerConfig *config) {
     return stream_uses_roster(set->stream) && outlives_its_server(config);
 }

@@ -23,6 +23,13 @@ int64_t consumer_ack_wait(const Consumer *consumer, uint32_t deliveries) {
     return consumer_wait_of(consumer_config(consumer), deliveries);
 }
 
+void consumer_begin_ack_wait(Consumer *consumer, PendingEntry *entry) {
+    int64_t wait_ns = consumer_ack_wait(consumer, entry->deliveries);
+    pending_set_due(&consumer->acks->pending, entry,
+                    wait_ns > 0 ? consumer->home->now_ns + (uint64_t)wait_ns : 0);
+    consumer_arm(consumer, entry->due_ns);
+}
+
 /* A deadline that a client chose by its NAK stays. */
 void consumer_redate(Consumer *consumer, const ConsumerConfig *old, bool is_due) {
     Acks *acks = consumer->acks;

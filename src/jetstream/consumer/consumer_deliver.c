@@ -4,6 +4,7 @@
 #include <assert.h>
 
 #include "jetstream/consumer/hosting.h"
+#include "jetstream/consumer/unsent.h"
 #include "proto/headers.h"
 
 enum { DECIMAL_MAX = 20 };
@@ -88,6 +89,7 @@ void delivery_prepare(Delivery *delivery, const Consumer *consumer, const Stored
     delivery->msg = msg;
     delivery->deliveries = deliveries;
     delivery->num_pending = num_pending;
+    delivery->has_byte_limit = false;
     delivery->dseq = consumer->delivered.dseq + 1;
     delivery->headers = headers_for(consumer, msg);
     delivery->payload = msg->payload;
@@ -103,7 +105,7 @@ void delivery_prepare(Delivery *delivery, const Consumer *consumer, const Stored
                       delivery->payload.len;
 }
 
-void delivery_send(const Delivery *delivery, const Consumer *consumer, Slice to, const Slice *pin) {
+void delivery_send(const Delivery *delivery, Consumer *consumer, Slice to, const Slice *pin) {
     Message message = {
         .subject = delivery->msg->subject,
         .reply = delivery->ack_subject,
@@ -113,7 +115,9 @@ void delivery_send(const Delivery *delivery, const Consumer *consumer, Slice to,
     };
     if (pin)
         message.headers = with_line(consumer->home, message.headers, LIT("Nats-Pin-Id"), *pin);
-    if (to.len)
+    if (unsent_delays(consumer))
+        unsent_add_delivery(consumer, delivery, to, &message);
+    else if (to.len)
         (void)bus_publish(consumer_stream(consumer)->account, to, &message, NULL);
 }
 
@@ -135,7 +139,9 @@ void consumer_send_status(const Consumer *consumer, Slice to, Slice reply, Slice
     memcpy(at + extra.len, "\r\n", 2);
     Message message = {.subject = to, .reply = reply, .headers = slice_from(text, len)};
     const ConsumerSet *set = consumer->set;
-    (void)bus_publish(set->stream ? set->stream->account : set->last_account, to, &message, NULL);
+    if (!unsent_add_status(consumer, to, &message))
+        (void)bus_publish(set->stream ? set->stream->account : set->last_account, to, &message,
+                          NULL);
 }
 
 void consumer_send_empty(const Consumer *consumer, Slice to) {

@@ -12,6 +12,7 @@
 #include "io/clock.h"
 #include "jetstream/consumer/pull.h"
 #include "jetstream/index/packed.h"
+#include "rig/wrap.h"
 
 enum { SEEDS = 1500, STEPS = 120, MSGS_MAX = 400, MAX_DELIVER = 3, MAX_ACK_PENDING = 9 };
 static const uint64_t WAIT_NS = 1000000000;
@@ -19,7 +20,8 @@ static const uint64_t WAIT_NS = 1000000000;
 typedef struct ModelMsg {
     bool is_live, is_wanted, is_pending, is_max_delivered, is_acking;
     uint32_t deliveries;
-    uint64_t first_dseq, due_ns;
+    uint64_t first_dseq, last_dseq, due_ns;
+    uint64_t decided_ns, sent_ns; /* its last delivery */
 } ModelMsg;
 
 typedef struct Model {
@@ -29,6 +31,8 @@ typedef struct Model {
     ModelMsg msgs[MSGS_MAX + 1]; /* [seq] */
     uint64_t last_seq;
     SeqPair delivered, floor;
+    uint64_t sent_dseq, committed_dseq;
+    char lines[MSGS_MAX * MAX_DELIVER + 1][32]; /* [dseq]: the numbers that were decided on */
 } Model;
 
 static Model model;
@@ -103,18 +107,17 @@ static void model_removed(uint64_t sseq) {
         model_floor(model.msgs[sseq].first_dseq, sseq);
 }
 
-/* "in s.a <deliveries>.<sseq>.<dseq>.<pending> x" */
-static void check_delivery(const char *line) {
-    uint64_t numbers[4];
-    char *at = (char *)line + strlen("in s.a ");
-    for (size_t i = 0; i < 4; i++)
-        numbers[i] = strtoull(at, &at, 10), at++;
-    uint64_t sseq = numbers[1], dseq = numbers[2];
+static bool is_unsent(const ModelMsg *msg) {
+    return msg->last_dseq > model.sent_dseq;
+}
+
+static void check_decision(const Delivery *delivery) {
+    uint64_t sseq = delivery->msg->seq, dseq = delivery->dseq;
     assert_true(sseq >= 1 && sseq <= model.last_seq);
     ModelMsg *msg = &model.msgs[sseq];
     assert_true(msg->is_live);
     assert_int_equal(dseq, ++model.delivered.dseq); /* dense */
-    assert_int_equal(numbers[0], ++msg->deliveries);
+    assert_int_equal(delivery->deliveries, ++msg->deliveries);
     if (msg->deliveries == 1) {
         assert_true(msg->is_wanted);
         for (uint64_t i = model.delivered.sseq + 1; i < sseq; i++)
@@ -128,8 +131,25 @@ static void check_delivery(const char *line) {
         assert_true(msg->is_pending && !msg->is_acking && msg->due_ns <= script.worker->now_ns);
         assert_true(msg->deliveries <= MAX_DELIVER);
     }
-    msg->due_ns = script.worker->now_ns + WAIT_NS;
-    assert_int_equal(numbers[3], count_awaited());
+    msg->last_dseq = dseq;
+    msg->due_ns = UINT64_MAX;
+    msg->decided_ns = script.worker->now_ns;
+    assert_int_equal(delivery->num_pending, count_awaited());
+    (void)snprintf(model.lines[dseq], sizeof model.lines[dseq], "%u.%llu.%llu.%llu x\n",
+                   msg->deliveries, (unsigned long long)sseq, (unsigned long long)dseq,
+                   (unsigned long long)count_awaited());
+}
+
+/* "in s.a <deliveries>.<sseq>.<dseq>.<pending> x". With max_deliver it follows its commit. */
+static void check_delivery(const char *line) {
+    const char *numbers = line + strlen("in s.a ");
+    const uint64_t dseq = ++model.sent_dseq;
+    assert_true(dseq <= model.delivered.dseq);
+    assert_memory_equal(numbers, model.lines[dseq], strlen(model.lines[dseq]));
+    assert_true(!model.is_logged || model.policy == ACK_NONE || dseq <= model.committed_dseq);
+    ModelMsg *msg = &model.msgs[strtoull(strchr(numbers, '.') + 1, NULL, 10)];
+    msg->sent_ns = script.worker->now_ns;
+    msg->due_ns = msg->sent_ns + WAIT_NS;
 }
 
 static void check_max_delivered(const char *line) {
@@ -148,6 +168,13 @@ static void check_trace(void) {
         else if (strncmp(line, "! max_deliver", 13) == 0)
             check_max_delivered(line);
     }
+}
+
+WRAP(void, delivery_send, const Delivery *delivery, Consumer *consumer, Slice to,
+     const Slice *pin) {
+    check_trace();
+    check_decision(delivery);
+    __real_delivery_send(delivery, consumer, to, pin);
 }
 
 static void check_numbers(void) {
@@ -170,6 +197,12 @@ static void check_numbers(void) {
 
 /* Nobody waits for what could be sent. */
 static void check_progress(void) {
+    if (!model.is_logged || model.policy == ACK_NONE)
+        assert_int_equal(model.sent_dseq, model.delivered.dseq);
+    else
+        assert_int_equal(model.sent_dseq, model.committed_dseq);
+    assert_true(model.sent_dseq == model.delivered.dseq || rig_proposals() > 0 ||
+                rig_consumer(rig, "C")->is_untold);
     if (rig_consumer(rig, "C")->pull->count == 0)
         return;
     for (uint64_t i = 1; i <= model.last_seq; i++) {
@@ -191,6 +224,9 @@ static void commit_one(void) {
                 model_ack(op.sseq);
             else if (op.kind == DELTA_ACK_ALL)
                 model_ack_all(op.dseq, op.sseq);
+            else if ((op.kind == DELTA_DELIVERED || op.kind == DELTA_REDELIVERED) &&
+                     op.dseq > model.committed_dseq)
+                model.committed_dseq = op.dseq;
         }
     }
     rig_commit_one(rig);
@@ -253,7 +289,7 @@ static void op_nak(void) {
     static const uint64_t delays[] = {0, 300000000, 1500000000};
     uint64_t sseq = some_delivered(), which = pick(3), now_ns = script.worker->now_ns;
     ModelMsg *msg = &model.msgs[sseq];
-    if (sseq == 0 || model.policy == ACK_NONE)
+    if (sseq == 0 || model.policy == ACK_NONE || is_unsent(msg))
         return;
     if (msg->is_pending && !msg->is_acking)
         msg->due_ns = which == 0 && msg->due_ns < now_ns ? msg->due_ns : now_ns + delays[which];
@@ -267,7 +303,7 @@ static void op_progress(void) {
     ModelMsg *msg = &model.msgs[sseq];
     if (sseq == 0 || model.policy == ACK_NONE)
         return;
-    if (msg->is_pending && !msg->is_acking && msg->due_ns > now_ns)
+    if (msg->is_pending && !msg->is_acking && msg->due_ns > now_ns && !is_unsent(msg))
         msg->due_ns = now_ns + WAIT_NS;
     char tokens[64];
     (void)snprintf(tokens, sizeof tokens, "1.%llu.1", (unsigned long long)sseq);
@@ -304,7 +340,7 @@ static void op_purge_all(void) {
 
 static void op_refuse(void) {
     for (uint64_t i = 1; i <= model.last_seq; i++) {
-        if (model.msgs[i].is_acking)
+        if (model.msgs[i].is_acking && !is_unsent(&model.msgs[i]))
             model.msgs[i].due_ns = script.worker->now_ns + WAIT_NS;
         model.msgs[i].is_acking = false;
     }
@@ -369,11 +405,17 @@ static void same_floor(const Consumer *a, const Consumer *b) {
         assert_false(model.msgs[seq].is_live && model.msgs[seq].is_wanted);
 }
 
-/* After a restart at once. */
+/* After a restart at once. An entry has the time of the decision, and a checkpoint that of the
+ * sending. */
 static void same_deadline(const Consumer *a, const PendingEntry *before,
                           const PendingEntry *after) {
     uint64_t wake_ns = script.worker->now_ns + consumer_wake_ns(a);
     bool is_later = !(before->flags & PENDING_QUEUED) && before->due_ns > wake_ns;
+    const ModelMsg *msg = &model.msgs[before->sseq];
+    const uint64_t logged_ns = msg->decided_ns + WAIT_NS;
+    if (before->due_ns == msg->sent_ns + WAIT_NS &&
+        after->due_ns == (logged_ns > wake_ns ? logged_ns : wake_ns))
+        return;
     assert_int_equal(after->due_ns, is_later ? before->due_ns : wake_ns);
 }
 

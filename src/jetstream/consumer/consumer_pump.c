@@ -10,6 +10,7 @@
 #include "jetstream/consumer/priority.h"
 #include "jetstream/consumer/pull.h"
 #include "jetstream/consumer/push.h"
+#include "jetstream/consumer/unsent.h"
 
 typedef enum Sent {
     SENT_ONE,
@@ -74,7 +75,8 @@ static bool may_send(Consumer *consumer) {
         return false;
     if (consumer->pacing && consumer->pacing->due_ns > consumer->home->now_ns)
         return false;
-    return consumer->push ? push_may_send(consumer) : consumer->pull->count > 0;
+    return (consumer->push ? push_may_send(consumer) : consumer->pull->count > 0) &&
+           (!unsent_delays(consumer) || unsent_has_room(consumer));
 }
 
 /* max_ack_pending: messages whose ack is on its way to the disk do not count. */
@@ -84,22 +86,25 @@ static bool is_stalled(const Consumer *consumer) {
            consumer->acks->pending.count - consumer->acks->acking >= (size_t)max;
 }
 
+/* How often the message has left, or is about to. */
+static uint32_t deliveries_of(const PendingEntry *entry) {
+    return entry->deliveries - ((entry->flags & PENDING_TAKEN_BACK) != 0);
+}
+
 /* The state after the delivery, before the message is handed over. */
 static void note_delivered(Consumer *consumer, const StoredMsg *msg, PendingEntry *entry) {
     consumer_will_change(consumer);
+    const uint32_t unsent = unsent_delays(consumer) ? PENDING_UNSENT : 0;
     uint64_t dseq = ++consumer->delivered.dseq;
     consumer->delivered_at_ns = consumer->set->wall_ns;
     if (entry) {
         Acks *acks = consumer->acks;
         if (entry->flags & PENDING_QUEUED)
             acks->queued--;
-        entry->flags &= ~(uint32_t)PENDING_QUEUED;
-        if (++entry->deliveries == 2)
+        if (!(entry->flags & PENDING_TAKEN_BACK) && ++entry->deliveries == 2)
             acks->redelivered++;
-        int64_t wait_ns = consumer_ack_wait(consumer, entry->deliveries);
-        pending_set_due(&acks->pending, entry,
-                        wait_ns > 0 ? consumer->home->now_ns + (uint64_t)wait_ns : 0);
-        consumer_arm(consumer, entry->due_ns);
+        entry->flags = (entry->flags & ~(uint32_t)(PENDING_QUEUED | PENDING_TAKEN_BACK)) | unsent;
+        consumer_begin_ack_wait(consumer, entry);
         consumer_log_op(consumer, DELTA_REDELIVERED, dseq, msg->seq, entry->deliveries);
         return;
     }
@@ -109,12 +114,13 @@ static void note_delivered(Consumer *consumer, const StoredMsg *msg, PendingEntr
     if (msg->seq > consumer->delivered.sseq)
         consumer->delivered.sseq = msg->seq;
     if (!consumer_tracks_acks(consumer)) {
-        consumer_log_op(consumer, DELTA_POSITION, dseq, msg->seq, 0);
+        if (!unsent || consumer_limits_deliveries(consumer)) /* else when the message leaves */
+            consumer_log_op(consumer, DELTA_POSITION, dseq, msg->seq, 0);
         return;
     }
     int64_t wait_ns = consumer_ack_wait(consumer, 1);
     uint64_t due_ns = wait_ns > 0 ? consumer->home->now_ns + (uint64_t)wait_ns : 0;
-    pending_add(&consumer_need_acks(consumer)->pending, msg->seq, dseq, 1, due_ns);
+    pending_add(&consumer_need_acks(consumer)->pending, msg->seq, dseq, 1, due_ns)->flags |= unsent;
     consumer_arm(consumer, due_ns);
     consumer_log_op(consumer, DELTA_DELIVERED, dseq, msg->seq, 0);
 }
@@ -124,7 +130,7 @@ static Sent send_one(Consumer *consumer, const StoredMsg *msg, PendingEntry *ent
                      size_t *out_bytes) {
     Delivery delivery;
     bool is_new = entry == NULL;
-    delivery_prepare(&delivery, consumer, msg, is_new ? 1 : entry->deliveries + 1,
+    delivery_prepare(&delivery, consumer, msg, is_new ? 1 : deliveries_of(entry) + 1,
                      consumer->listing ? listing_pending_behind(consumer, msg->seq)
                                        : consumer->num_pending - is_new);
     if (consumer->pacing && !pacing_allows(consumer, msg, delivery.bytes, is_new))
@@ -140,6 +146,7 @@ static Sent send_one(Consumer *consumer, const StoredMsg *msg, PendingEntry *ent
             defer(consumer);
         if (request == NULL)
             return is_unfinished ? SENT_NOT_YET : SENT_NOTHING;
+        delivery.has_byte_limit = request->bytes_left != 0;
         has_pin = priority_on_serve(consumer, request, &pin);
     }
     pacing_sent(consumer, msg, delivery.bytes, is_new);
@@ -224,7 +231,7 @@ static Status next_again(Consumer *consumer, StoredMsg *out_msg, PendingEntry **
             seq_queue_pop(&acks->queue);
             continue;
         }
-        if (max_deliver > 0 && entry->deliveries >= max_deliver) {
+        if (max_deliver > 0 && deliveries_of(entry) >= max_deliver) {
             seq_queue_pop(&acks->queue);
             consumer_give_up(consumer, entry);
             continue;

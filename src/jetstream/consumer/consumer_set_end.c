@@ -6,6 +6,7 @@
 #include "jetstream/consumer/hosting_private.h"
 #include "jetstream/consumer/pull.h"
 #include "jetstream/consumer/push.h"
+#include "jetstream/consumer/unsent.h"
 
 enum { FREES_PER_STEP = 512, STATUSES_PER_STEP = 1024 };
 /* A step waits for another worker that is behind with its mail, but no longer than this: publishers
@@ -106,6 +107,7 @@ static void end_all_pulls(ConsumerSet *set, PullEnd why) {
 void consumer_set_end_pulls(ConsumerSet *set) {
     ASSERT_HOME(set);
     set = set->local ? set->local : set;
+    unsent_end_all(set);
     end_all_pulls(set, PULL_END_SHUTDOWN);
     consumer_set_report_hosted(set);
 }
@@ -236,6 +238,7 @@ static void free_in_steps(ConsumerSet *set) {
 void consumer_set_free(ConsumerSet *set) {
     if (set == NULL)
         return;
+    unsent_free_all(set);
     hosting_free(set);
     consumer_set_cancel_copy(set);
     consumer_set_archive_rest(set);
@@ -251,6 +254,7 @@ void consumer_set_free(ConsumerSet *set) {
 
 /* The clients of a small set hear it at once, the others as the set is freed. */
 static void end_set(ConsumerSet *set, SetEnd end) {
+    unsent_end_all(set);
     set->end = end;
     if (!is_large(set))
         tell_all(set);

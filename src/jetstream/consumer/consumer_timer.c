@@ -6,6 +6,7 @@
 #include "jetstream/consumer/priority.h"
 #include "jetstream/consumer/pull.h"
 #include "jetstream/consumer/push.h"
+#include "jetstream/consumer/unsent.h"
 
 void consumer_arm(Consumer *consumer, uint64_t due_ns) {
     if (due_ns == 0 || consumer->is_gone || !consumer->is_started)
@@ -60,7 +61,9 @@ static uint64_t tick_acks(Consumer *consumer, uint64_t now_ns) {
     for (uint64_t at = 0; (entry = pending_next_due(&acks->pending, now_ns, &at)) != NULL;) {
         consumer_note_work(consumer, now_ns);
         bool is_over = max_deliver > 0 && entry->deliveries >= max_deliver;
-        if (is_over && !(entry->flags & PENDING_ACKING))
+        if (entry->flags & PENDING_UNSENT) /* its wait begins when it leaves */
+            pending_set_due(&acks->pending, entry, 0);
+        else if (is_over && !(entry->flags & PENDING_ACKING))
             consumer_give_up(consumer, entry);
         else
             consumer_queue(consumer, entry);
@@ -68,15 +71,16 @@ static uint64_t tick_acks(Consumer *consumer, uint64_t now_ns) {
     return pending_due(&acks->pending);
 }
 
-/* An ack-none consumer lets its messages go only by the entry of its position. A position behind a
- * reset would undo that. */
+/* An ack-none consumer lets its messages go only by the entry of its position, and deliveries may
+ * wait for theirs. A redelivery with the count 0 tells only the consumer sequence. A position
+ * behind a reset would undo that. */
 static uint64_t tick_position(Consumer *consumer, uint64_t now_ns) {
-    if (!consumer->is_untold || consumer_tracks_acks(consumer))
+    if (!consumer->is_untold || (consumer_tracks_acks(consumer) && unsent_is_empty(consumer)))
         return 0;
     if (consumer_is_resetting(consumer))
         return now_ns + PROPOSE_AGAIN_NS;
-    consumer_log_op(consumer, DELTA_POSITION, consumer->delivered.dseq, consumer->delivered.sseq,
-                    0);
+    consumer_log_op(consumer, consumer_tracks_acks(consumer) ? DELTA_REDELIVERED : DELTA_POSITION,
+                    consumer->delivered.dseq, consumer->delivered.sseq, 0);
     return 0;
 }
 

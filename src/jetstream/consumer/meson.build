@@ -43,6 +43,7 @@ jetstream_sources += files(
   'push.c',
   'start_search.c',
   'touch_feed.c',
+  'unsent.c',
 )
 jetstream_tests += files(
   'consumer_delta_test.c',
@@ -57,4 +58,5 @@ world_tests += files(
   'listing_test.c',
   'pull_test.c',
   'push_test.c',
+  'unsent_test.c',
 )

@@ -431,6 +431,26 @@ static PullRequest *request_new(Consumer *consumer, Slice inbox, const PullBody 
     return request;
 }
 
+/* A request that was served is near the end of the queue. If it is not found, its inbox gets two
+ * statuses, which add up. */
+void pull_reopen(Consumer *consumer, Slice inbox, size_t bytes) {
+    Pull *pull = consumer->pull;
+    PullRequest *request = NULL;
+    Link *link = pull->waiting.prev;
+    for (unsigned i = 0; i < PULLS_ENDED_AT_ONCE && link != &pull->waiting && !request; i++) {
+        if (slice_equal(pull_request_inbox(request_at(link)), inbox))
+            request = request_at(link);
+        link = link->prev;
+    }
+    if (request)
+        leave_queue(pull, request);
+    else
+        request = request_new(consumer, inbox, &(PullBody){0}, GROUP_NONE);
+    request->batch_left++;
+    request->bytes_left += (int64_t)bytes;
+    enter_queue(pull, request, false);
+}
+
 bool consumer_read_pull(Consumer *consumer, Slice inbox, Slice text, PullBody *out_body) {
     Buf error = {0};
     bool is_good = false;

@@ -36,6 +36,9 @@ void pull_on_request(Consumer *consumer, Slice inbox, Slice body);
 PullRequest *pull_take(Consumer *consumer, size_t bytes, bool *out_is_unfinished);
 /* The message was sent: the request goes on waiting or is done. Takes request. */
 void pull_served(Consumer *consumer, PullRequest *request, size_t bytes);
+/* A message for that inbox was never sent, and all requests are about to end. Its request counts it
+ * as left, and waits again if it was done. bytes: what it took of max_bytes. */
+void pull_reopen(Consumer *consumer, Slice inbox, size_t bytes);
 
 /* Nothing is to be had now: requests that do not want to wait end, very many in steps. */
 void pull_on_nothing(Consumer *consumer);

@@ -2,6 +2,7 @@
 
 #include "base/nuid.h"
 #include "jetstream/consumer/listing.h"
+#include "jetstream/consumer/unsent.h"
 #include "proto/headers.h"
 
 /* Flow control window: where it starts, and how far answers double it. */
@@ -64,8 +65,10 @@ static void set_active(Consumer *consumer) {
     push->out_bytes = push->asked_bytes = 0;
     push->is_asking = false;
     consumer_set_active(consumer, push->is_active);
-    if (push->is_active && push->watch.tells_of_newcomers)
+    if (push->is_active && push->watch.tells_of_newcomers) {
+        unsent_take_back(consumer); /* they would overtake the earlier messages */
         consumer_queue_all(consumer);
+    }
 }
 
 void push_start(Consumer *consumer) {

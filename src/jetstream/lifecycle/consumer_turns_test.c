@@ -112,7 +112,7 @@ static void the_advisories_of_many_deleted_consumers_go_in_steps(void **state) {
 
 static uint64_t deliveries;
 
-WRAP(void, delivery_send, const Delivery *delivery, const Consumer *consumer, Slice to,
+WRAP(void, delivery_send, const Delivery *delivery, Consumer *consumer, Slice to,
      const Slice *pin) {
     deliveries++;
     __real_delivery_send(delivery, consumer, to, pin);
