@@ -98,6 +98,50 @@ static void cut_pair(unsigned n) {
     link_sim_cut(other, n, way != 1);
 }
 
+void fault_break_link(unsigned one, unsigned other) {
+    const unsigned way = pick(4);
+    seed_tell("the link is broken: n%u %s n%u\n", one,
+              (const char *[]){"from", "to", "and", "closed with"}[way], other);
+    if (way == 3) {
+        link_sim_close(one, other);
+        return;
+    }
+    link_sim_cut(one, other, way != 0);
+    link_sim_cut(other, one, way != 1);
+}
+
+static void mend(unsigned one, unsigned other) {
+    if ((link_sim_is_cut(one, other) || link_sim_is_cut(other, one)) && pick(2))
+        link_sim_break(one, other); /* else what waited arrives */
+    link_sim_cut(one, other, false);
+    link_sim_cut(other, one, false);
+}
+
+void fault_mend_link(unsigned one, unsigned other) {
+    seed_tell("the link of n%u and n%u is mended\n", one, other);
+    mend(one, other);
+}
+
+static void cut_both_ways(unsigned one, unsigned other) {
+    seed_tell("cut: n%u and n%u\n", one, other);
+    link_sim_cut(one, other, true);
+    link_sim_cut(other, one, true);
+}
+
+void fault_cut_off_from_leader(unsigned n, unsigned leader) {
+    unsigned first = NOBODY;
+
+    cut_both_ways(n, leader);
+    for (unsigned other = 0; other < world.count; other++) {
+        if (other == n || other == leader)
+            continue;
+        if (first == NOBODY)
+            first = other;
+        else
+            cut_both_ways(first, other);
+    }
+}
+
 static void break_links(unsigned n) {
     unsigned other = other_than(n);
     seed_tell("links of n%u and n%u break\n", n, other);
@@ -228,12 +272,8 @@ void fault_heal(unsigned n) {
     disk_sim_fail_for(0, 0);
     server->is_paused = server->is_disk_stalled = server->are_jobs_stalled = false;
     server->disk_ms = 0;
-    for (unsigned i = 0; i < world.count; i++) {
-        if ((link_sim_is_cut(n, i) || link_sim_is_cut(i, n)) && pick(2))
-            link_sim_break(n, i); /* else what waited arrives */
-        link_sim_cut(n, i, false);
-        link_sim_cut(i, n, false);
-    }
+    for (unsigned i = 0; i < world.count; i++)
+        mend(n, i);
     if (server->has_lost_account)
         give_account_back(n);
     if (!server->is_up)

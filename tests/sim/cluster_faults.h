@@ -5,6 +5,13 @@
 
 /* Nothing comes from server n or reaches it; its links stay up. */
 void fault_isolate(unsigned n);
+/* Only the link between these two servers fails: it is silent in one direction or in both, or its
+ * connections close and cannot be opened again. */
+void fault_break_link(unsigned one, unsigned other);
+void fault_mend_link(unsigned one, unsigned other);
+/* Cuts the link between the two, among five servers. Each of the others loses a link too, so that
+ * the leader finds no better successor. */
+void fault_cut_off_from_leader(unsigned n, unsigned leader);
 /* Server n is so far from all others, for good. A handshake takes five round trips, as with TLS. */
 void fault_move_away(unsigned n, unsigned round_trip_ms);
 /* Its time of day jumps by so much. */

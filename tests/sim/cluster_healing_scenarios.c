@@ -115,9 +115,10 @@ static void lost_link_to_the_meta_leader_is_no_absence(void) {
     while (!leads_catalog(leader))
         leader++;
     const unsigned other = leader == b ? c : b;
-    link_sim_cut(leader, other, true);
-    link_sim_cut(other, leader, true);
+    fault_cut_off_from_leader(other, leader);
     world_run(HEAL_MS + SETTLE_MS);
+    if (!leads_catalog(leader))
+        seed_fail("the meta leader has handed over");
     require_no_change(leader);
     cluster_finish();
 }

@@ -114,10 +114,8 @@ static void confirmed_region_has_a_damaged_catalog(void) {
     fault_back_up(a);
     fault_restore(a);
     for (unsigned n = 0; n < world.count; n++)
-        if (n != a && leads_catalog(n)) {
-            link_sim_cut(a, n, true);
-            link_sim_cut(n, a, true);
-        }
+        if (n != a && leads_catalog(n))
+            fault_cut_off_from_leader(a, n);
     server_start(a);
     must_refuse_writes(a, START_MS);
     if (!is_confirmed(a))

@@ -11,6 +11,7 @@
 #include "cluster_faults.h"
 #include "cluster_followers.h"
 #include "cluster_healing.h"
+#include "cluster_links.h"
 #include "cluster_object_clients.h"
 #include "cluster_operator.h"
 #include "cluster_regions.h"
@@ -27,6 +28,7 @@ enum {
     OBJECT_SEEDS_ONE_IN = 4,
     HEALING_SEEDS_ONE_IN = 9,
     ACCOUNT_SEEDS_ONE_IN = 11,
+    LINK_SEEDS_ONE_IN = 13,
     REGIONS_SEEDS_ONE_IN = 4, /* of those in which no majority is lost */
     SETTLE_MS = 10 * 1000,
     REPAIR_MS = 60 * 1000,
@@ -57,10 +59,11 @@ static uint64_t seed_now;
 static Theme theme;
 static unsigned fault_kinds; /* a bit each */
 static bool is_rescuing, has_ambushes;
-static unsigned victim;  /* a server */
-static bool has_objects; /* S3 clients run beside those of streams */
-static bool has_healing; /* servers flap and are healed, and the cluster is balanced */
-static Book *bucket;     /* theirs, once it exists */
+static unsigned victim;       /* a server */
+static bool has_objects;      /* S3 clients run beside those of streams */
+static bool has_healing;      /* servers flap and are healed, and the cluster is balanced */
+static bool has_broken_links; /* single links stay broken, or come and go */
+static Book *bucket;          /* theirs, once it exists */
 
 static bool has_bucket(void) {
     return bucket && !bucket->is_written_off;
@@ -109,6 +112,8 @@ void cluster_finish(void) {
     healing_configure(0, 0); /* the audit needs leaders that stay */
     fault_heal_all();
     watch_until_settled(world.has_damage || theme.has_moves || has_healing ? REPAIR_MS : SETTLE_MS);
+    if (has_broken_links)
+        links_audit();
     transfers_audit();
     watch_audit();
     regions_audit();
@@ -273,6 +278,8 @@ static void step(void) {
         regions_do_anything(theme.has_moves ? book : NULL);
     if (has_healing && pick(12) == 0)
         healing_do_anything(theme.has_evacuations, use_any);
+    if (has_broken_links && pick(50) == 0)
+        links_disturb(use_any);
     if (has_bucket() && pick(25) == 0)
         disturb_bucket(n);
     use_bucket();
@@ -626,6 +633,7 @@ static void run_any_faults(void) {
     const unsigned percent = pick(100);
 
     has_healing |= seed_now % HEALING_SEEDS_ONE_IN == 0;
+    has_broken_links |= seed_now % LINK_SEEDS_ONE_IN == 0;
     if (has_healing)
         healing_configure(1000 + pick(2) * pick(3000), 1000 + pick(4000));
     if (percent < 25)
@@ -638,6 +646,12 @@ static void run_any_faults(void) {
 
 void cluster_run_with_healing(void) {
     has_healing = true;
+    has_objects = pick(OBJECT_SEEDS_ONE_IN) == 0;
+    run_any_faults();
+}
+
+void cluster_run_with_broken_links(void) {
+    has_broken_links = true;
     has_objects = pick(OBJECT_SEEDS_ONE_IN) == 0;
     run_any_faults();
 }

@@ -76,6 +76,7 @@ typedef struct Arrival {
 static Server servers[MACHINES_MAX];
 static uint64_t lives[MACHINES_MAX][MACHINES_MAX][LINKS]; /* the lower machine is first */
 static bool is_cut[MACHINES_MAX][MACHINES_MAX];
+static bool is_closed[MACHINES_MAX][MACHINES_MAX]; /* It is cut, and the receiver knows. */
 static LinkPath paths[MACHINES_MAX][MACHINES_MAX];
 static uint64_t handshake_ends_ms[MACHINES_MAX][MACHINES_MAX][LINKS];
 static VEC(Arrival) arrivals;
@@ -172,6 +173,13 @@ void link_sim_cut(unsigned from, unsigned to, bool is_now_cut) {
     for (unsigned lane = 0; is_cut[from][to] && lane < LINKS; lane++)
         stir(from, to, lane);
     is_cut[from][to] = is_now_cut;
+    is_closed[from][to] &= is_now_cut;
+}
+
+void link_sim_close(unsigned one, unsigned other) {
+    is_cut[one][other] = is_cut[other][one] = true;
+    is_closed[one][other] = is_closed[other][one] = true;
+    link_sim_break(one, other);
 }
 
 void link_sim_slow_lane(unsigned from, unsigned to, unsigned lane, bool is_slow) {
@@ -252,10 +260,10 @@ static void tell(PeerLink *link, bool is_up) {
 /* True: it went or came. */
 static bool follow(PeerLink *link, unsigned self) {
     unsigned other = link->peer->machine;
-    bool is_up =
-        are_joined(self, other) && handshake_ends_ms[other][self][link->lane] <= network_ms;
+    bool is_up = are_joined(self, other) && !is_closed[other][self] &&
+                 handshake_ends_ms[other][self][link->lane] <= network_ms;
     uint64_t life = is_up ? *life_of(self, other, link->lane) : 0;
-    if (link->life == life || is_cut[other][self])
+    if (link->life == life || (is_cut[other][self] && !is_closed[other][self]))
         return false;
     if (link->life) {
         link->life = 0;

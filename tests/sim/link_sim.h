@@ -28,6 +28,8 @@ bool link_sim_has_input(const Worker *worker);
 
 /* Nothing arrives from one at the other, until it is mended: then what waits does. */
 void link_sim_cut(unsigned from, unsigned to, bool is_cut);
+/* Cuts both directions, and both ends see their links close. Each is mended like a cut. */
+void link_sim_close(unsigned one, unsigned other);
 bool link_sim_is_cut(unsigned from, unsigned to);
 /* The frames of one lane wait, as behind a backlog, while the other links go on. */
 void link_sim_slow_lane(unsigned from, unsigned to, unsigned lane, bool is_slow);

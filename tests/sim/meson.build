@@ -143,6 +143,8 @@ if has_clusters
     'cluster_host_scenarios.c',
     'cluster_last_copy_scenarios.c',
     'cluster_ledger.c',
+    'cluster_link_scenarios.c',
+    'cluster_links.c',
     'cluster_loss_scenarios.c',
     'cluster_mutants.c',
     'cluster_object_clients.c',

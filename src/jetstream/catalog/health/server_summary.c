@@ -32,9 +32,9 @@ enum { BACKUP_BYTES_MAX = 16 * 1024 };
 enum { PART_RELEASE, PART_BUILD, PART_MONITOR_URL, PART_FAULTS, PARTS };
 
 /* CATALOG_SUMMARY, little-endian. The parts follow, and then a u32 length and so many bytes of
- * GroupHold, sorted by group, and likewise the status of backups and, from level 11 on, the u32
- * numbers of the members that the sender hears. Release 0.2.0 ends before these, and release 0.4
- * after them. Then come the u32 groups that lag briefly, sorted, the sender's OwnReport, and the
+ * GroupHold, sorted by group, and likewise the status of backups and the u32 numbers of the members
+ * that the sender hears. Release 0.3.0 ends before these numbers, and release 0.4.0 after them.
+ * Then come the u32 groups that lag briefly, sorted, the sender's OwnReport, and the
  * u32 groups of its partial copies, sorted. A later release may append more. */
 typedef struct __attribute__((packed)) SummaryHead {
     uint64_t file_bytes, memory_bytes;
@@ -175,19 +175,25 @@ ServerSummary server_summary_of(const Catalog *catalog, Slice server) {
     return received && is_fresh(catalog, received) ? received->summary : (ServerSummary){0};
 }
 
+static Slice just_heard(const Catalog *catalog, const Received *received) {
+    return received && catalog->js->home->now_ns - received->at_ns < JUST_NOW_NS
+               ? received->summary.heard
+               : (Slice){0};
+}
+
+Slice server_summary_heard_by(const Catalog *catalog, Slice server) {
+    return just_heard(catalog, map_get(&catalog->summaries, server));
+}
+
 bool server_summaries_hear(const Catalog *catalog, uint32_t server) {
     uint32_t number;
     Slice name;
     void *value;
 
-    for (size_t at = 0; map_next(&catalog->summaries, &at, &name, &value);) {
-        const Received *received = value;
-        if (catalog->js->home->now_ns - received->at_ns >= JUST_NOW_NS)
-            continue;
-        for (Slice rest = received->summary.heard; bytes_cut_u32(&rest, &number);)
+    for (size_t at = 0; map_next(&catalog->summaries, &at, &name, &value);)
+        for (Slice rest = just_heard(catalog, value); bytes_cut_u32(&rest, &number);)
             if (number == server)
                 return true;
-    }
     return false;
 }
 
@@ -288,7 +294,7 @@ static void send_summary(Catalog *catalog, const Sweep *sweep) {
         buf_append(&body, parts[i]);
     append_appendix(&body, slice_from(sweep->holds.at, sweep->holds.len * sizeof(GroupHold)));
     append_appendix(&body, slice_from(own_backup, own_backup_len));
-    if (catalog->members && members_committed_level(catalog->members) >= INTEGRITY_LEVEL)
+    if (catalog->members)
         append_heard(&body, catalog);
     else
         append_appendix(&body, (Slice){0});

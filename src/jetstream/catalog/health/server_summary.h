@@ -1,5 +1,5 @@
-/* ServerSummary: what each server tells the others once a second, for monitoring. The planner
- * learns from it only who is still heard, and whether a copy is complete. Releases before 0.2.0
+/* ServerSummary: what each server tells the others once a second, for monitoring. The catalog
+ * learns from it only who hears whom, and whether a copy is complete. Releases before 0.2.0
  * send none and ignore the message. On the catalog's worker.
  */
 #pragma once
@@ -63,6 +63,9 @@ void server_summaries_done(Catalog *catalog);
 
 /* Also of this server. Zero if it has sent none in the last seconds. */
 ServerSummary server_summary_of(const Catalog *catalog, Slice server);
+/* Returns the u32 numbers of the members whose reports that server has just said it gets. The list
+ * is empty if it has not said so. */
+Slice server_summary_heard_by(const Catalog *catalog, Slice server);
 /* Some server has just said that it gets the reports of that member. */
 bool server_summaries_hear(const Catalog *catalog, uint32_t server);
 Fault server_summary_fault(const ServerSummary *summary, uint32_t group);

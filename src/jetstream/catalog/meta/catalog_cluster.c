@@ -226,6 +226,7 @@ void catalog_leave_cluster(Catalog *catalog) {
     for (size_t i = 0; i < cluster->count; i++)
         neighbour_done(&cluster->all[i]);
     buf_done(&cluster->trouble);
+    link_watch_done(&cluster->links);
     mem_free(cluster);
     catalog->cluster = NULL;
 }

@@ -4,6 +4,7 @@
 #include "io/clock.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/meta/founding.h"
+#include "jetstream/catalog/meta/link_watch.h"
 #include "jetstream/catalog/meta/meta_members.h"
 #include "jetstream/catalog/meta/stream_sizes.h"
 #include "jetstream/catalog/meta/unfit.h"
@@ -36,6 +37,7 @@ struct CatalogCluster {
     uint64_t alone_since_ns, newest_ns; /* when the last of them came */
     uint64_t store;
     OwnDisk disk;
+    LinkWatch links;
     SizeReports sizes;
     uint64_t single_id; /* JetStreamIdentity.id of a single server, and of the cluster it founds */
     StoreFate store_fate;
@@ -49,6 +51,10 @@ struct CatalogCluster {
 
 static inline bool neighbour_is_online(const CatalogCluster *cluster, const Neighbour *other) {
     return cluster->catalog->js->home->now_ns - other->heard_ns < NEIGHBOUR_SILENCE_NS;
+}
+
+static inline LinkState catalog_links_of(const Catalog *catalog, uint32_t server) {
+    return catalog->cluster ? link_watch_state(&catalog->cluster->links, server) : LINK_GOOD;
 }
 
 /* catalog_join.c */

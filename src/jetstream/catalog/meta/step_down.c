@@ -2,9 +2,9 @@
 
 #include "base/mem.h"
 #include "io/clock.h"
-#include "jetstream/call/group_view.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/meta/barrier.h"
+#include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/stream/handoff.h"
 #include "jetstream/stream/republish.h"
 #include "jetstream/stream/stream_subscriptions.h"
@@ -16,8 +16,10 @@
 /* Leader transfers that one worker of a leaving server runs at a time; its other groups serve until
  * their turn. */
 enum { STEP_DOWNS_AT_ONCE = 256 };
-/* The same for a server with a slow disk, which begins more only once a second. */
-enum { SLOW_DISK_STEP_DOWNS_AT_ONCE = 1024 };
+/* A server with a slow disk or a broken link runs more, as it begins them only once a second. */
+enum { FAULT_STEP_DOWNS_AT_ONCE = 1024 };
+/* Writes wait while a successor catches up, so it must not lag further. */
+enum { LAG_ENTRIES_MAX = 1024 };
 
 typedef enum StepDownState {
     STEP_WAITING,      /* for the end of a handoff that has failed */
@@ -114,7 +116,14 @@ static uint64_t choose(JetStream *js, const JournalGroup *group, uint32_t prefer
     return best && !(must_be_willing && best->is_reluctant) ? best->replica : 0;
 }
 
-/* The same among the faster servers. 0: they are no majority, so each commit would wait for a slow
+static bool is_listed(const uint32_t *servers, size_t count, const PeerView *peer) {
+    for (size_t i = 0; i < count; i++)
+        if (servers[i] == replica_server(peer->replica))
+            return true;
+    return false;
+}
+
+/* Chooses among the faster servers. 0: they are no majority, so each commit would wait for a slow
  * disk under any leader. Any leader is better than one whose disk hangs. */
 static uint64_t choose_faster(JetStream *js, const JournalGroup *group, const SlowDisk *disk) {
     const PeerView *best = NULL;
@@ -126,10 +135,8 @@ static uint64_t choose_faster(JetStream *js, const JournalGroup *group, const Sl
     size_t first = rand_u64(&js->home->rand) % view.count;
     for (size_t i = 0; i < view.count; i++) {
         PeerView *peer = &view.peers[(first + i) % view.count];
-        size_t at = 0;
-        while (at < disk->faster_count && disk->faster[at] != replica_server(peer->replica))
-            at++;
-        if (at == disk->faster_count || peer->is_learner || peer->is_offline)
+        if (!is_listed(disk->faster, disk->faster_count, peer) || peer->is_learner ||
+            peer->is_offline)
             continue;
         faster++;
         peer->is_reluctant |= peer->is_unfit;
@@ -139,6 +146,39 @@ static uint64_t choose_faster(JetStream *js, const JournalGroup *group, const Sl
     return best && 2 * faster > view.voters && (disk->is_hanging || !best->is_reluctant)
                ? best->replica
                : 0;
+}
+
+bool step_down_is_peer_ready(const PeerView *peer) {
+    return !peer->is_learner && !peer->is_offline && !peer->is_unfit && peer->durable > 0 &&
+           peer->lag <= LAG_ENTRIES_MAX;
+}
+
+/* A replica that is leaving, or more reluctant than the leader, would hand the lead back. */
+static bool would_keep_lead(JournalGroup *group, const PeerView *peer) {
+    const StreamAssignment *assigned = group->id ? stream_of(group)->assigned : NULL;
+
+    return (!peer->is_reluctant || group->is_reluctant) &&
+           !(assigned && assignment_marks(&assigned->assignment, peer->replica) & MARK_LEAVING);
+}
+
+/* Chooses among the successors, in this server's cluster if it can. 0: none is ready. */
+static uint64_t choose_linked(JetStream *js, JournalGroup *group, const Successors *successors) {
+    uint64_t far = 0;
+    GroupView view;
+
+    if (!group_view_take(js, group, &view) || view.count == 0)
+        return 0;
+    size_t first = rand_u64(&js->home->rand) % view.count;
+    for (size_t i = 0; i < view.count; i++) {
+        const PeerView *peer = &view.peers[(first + i) % view.count];
+        if (!is_listed(successors->servers, successors->count, peer) ||
+            !step_down_is_peer_ready(peer) || !would_keep_lead(group, peer))
+            continue;
+        if (!jetstream_is_far(js, replica_server(peer->replica)))
+            return peer->replica;
+        far = peer->replica;
+    }
+    return far;
 }
 
 static bool is_successor_offline(const StepDown *down) {
@@ -391,7 +431,7 @@ static void leave_slow_disk(JetStream *js, JournalGroup *group, const SlowDisk *
         return;
     if (under_way)
         under_way->cause = cause;
-    else if (js->step_downs.len < SLOW_DISK_STEP_DOWNS_AT_ONCE &&
+    else if (js->step_downs.len < FAULT_STEP_DOWNS_AT_ONCE &&
              begin(js, group, (StepDown){.to = to, .cause = cause}) == ERR_BUSY && disk->is_hanging)
         journal_resign(group); /* what keeps it busy waits for the disk too */
 }
@@ -404,6 +444,22 @@ void step_down_for_disk(JetStream *js, const SlowDisk *disk) {
         leave_slow_disk(js, catalog_group(js->catalog), disk);
     for (size_t at = 0; map64_next(&js->streams, &at, &group, &stream);)
         leave_slow_disk(js, &((Stream *)stream)->group, disk);
+}
+
+/* What fails here is tried again in a second. */
+static void leave_broken_link(JetStream *js, JournalGroup *group, const Successors *successors) {
+    if (is_leading(group) && js->step_downs.len < FAULT_STEP_DOWNS_AT_ONCE)
+        (void)(begin(js, group, (StepDown){.to = choose_linked(js, group, successors)}) == OK);
+}
+
+void step_down_for_link(JetStream *js, const Successors *successors) {
+    uint64_t group;
+    void *stream;
+
+    if (js->catalog)
+        leave_broken_link(js, catalog_group(js->catalog), successors);
+    for (size_t at = 0; map64_next(&js->streams, &at, &group, &stream);)
+        leave_broken_link(js, &((Stream *)stream)->group, successors);
 }
 
 void step_down_announce(const JetStream *js) {

@@ -3,11 +3,14 @@
 #pragma once
 
 #include "base/limits.h"
-#include "jetstream/call/jetstream_root.h"
+#include "jetstream/call/group_view.h"
 
 /* preferred: the server that shall lead, or 0. ERR_NOT_FOUND: no other replica is there. ERR_BUSY:
  * something else has paused the group: ask again. */
 MUST_CHECK Status step_down(JetStream *js, JournalGroup *group, uint32_t preferred);
+
+/* Whether that peer of a leader has the data, the vote and the disk to take over at once. */
+bool step_down_is_peer_ready(const PeerView *peer);
 
 /* The server leaves, or is unfit: steps down from the next groups that this worker leads and
  * another server can take. Returns how many step-downs are under way or wait for their turn;
@@ -23,6 +26,14 @@ typedef struct SlowDisk {
 } SlowDisk;
 /* The same for the groups in which the faster servers are a majority. */
 void step_down_for_disk(JetStream *js, const SlowDisk *disk);
+
+typedef struct Successors {
+    uint32_t servers[CLUSTER_PEERS_MAX];
+    size_t count;
+} Successors;
+/* This server has a broken link. Steps down from the next groups that have a ready replica on one
+ * of these servers. */
+void step_down_for_link(JetStream *js, const Successors *successors);
 
 /* On the catalog's worker: the server is about to leave, so the others count it as unfit
  * (unfit.h) for a few seconds. */

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/health/server_summary.h"
 #include "jetstream/catalog/meta/catalog_cluster.h"
 #include "jetstream/catalog/meta/step_down.h"
 #include "jetstream/lifecycle/stream.h"
@@ -198,6 +199,63 @@ static void watch_disk(Catalog *catalog, OwnDisk *disk) {
         journal_probe_disk(&catalog->group);
 }
 
+/* ---- a broken link ---- */
+
+typedef struct SuccessorsMail {
+    Mail mail; /* first */
+    Successors successors;
+} SuccessorsMail;
+
+static void take_successors(Worker *here, Mail *mail) {
+    step_down_for_link(here->jetstream, &((SuccessorsMail *)mail)->successors);
+    mem_free(mail);
+}
+
+/* The reports lie in the memory of the turn. */
+static LinkReports list_link_reports(const Catalog *catalog) {
+    LinkReport *reports = arena_alloc(catalog->js->home->turn, META_SEATS_MAX * sizeof *reports);
+    const Member *member;
+    size_t count = 0;
+
+    for (size_t i = 0; count < META_SEATS_MAX && (member = members_at(catalog->members, i)); i++)
+        if (!member_is_gone(member))
+            reports[count++] = (LinkReport){member->server->number,
+                                            server_summary_heard_by(catalog, member_name(member))};
+    return (LinkReports){reports, count};
+}
+
+static void leave_broken_link(const Catalog *catalog, LinkReports reports) {
+    const uint32_t own = members_own_number(catalog->members);
+    SuccessorsMail found = {.mail.arrive = take_successors};
+    Worker *home = catalog->js->home;
+
+    for (const LinkReport *other = reports.at; other < reports.at + reports.count; other++)
+        if (members_find(catalog->members, other->server)->state == MEMBER_ACTIVE &&
+            link_watch_is_better(&catalog->cluster->links, reports, other->server, own))
+            found.successors.servers[found.successors.count++] = other->server;
+    for (unsigned i = 0; found.successors.count && i < home->count; i++) {
+        SuccessorsMail *copy = mem_alloc(sizeof *copy);
+        *copy = found;
+        worker_post(home, home->all[i], &copy->mail);
+    }
+}
+
+static void watch_links(const Catalog *catalog) {
+    const uint32_t own = members_own_number(catalog->members);
+    const LinkState before = catalog_links_of(catalog, own);
+    const LinkReports reports = list_link_reports(catalog);
+
+    link_watch_tick(&catalog->cluster->links, reports);
+    const LinkState now = catalog_links_of(catalog, own);
+    if (now == LINK_BROKEN && before == LINK_GOOD)
+        LOG_WARNING("the link to another server is broken: this server hands over its leaderships",
+                    "next=\"no data is lost; `holdwater status` names the link, repair it\"");
+    else if (now == LINK_GOOD && before != LINK_GOOD)
+        LOG_INFO("the links to the other servers have stayed up:", "leaderships may return");
+    if (now == LINK_BROKEN)
+        leave_broken_link(catalog, reports);
+}
+
 void unfit_tick(Catalog *catalog, OwnDisk *disk) {
     const JetStream *js = catalog->js;
 
@@ -208,6 +266,7 @@ void unfit_tick(Catalog *catalog, OwnDisk *disk) {
                                                is_evacuated(catalog));
     note_room(js);
     watch_disk(catalog, disk);
+    watch_links(catalog);
     bool refuses_writes = journal_health(js->journal) != OK;
     bool delays_writes = disk->watch.state == DISK_SLOW || disk_is_hanging(&disk->watch);
     if (refuses_writes || delays_writes)

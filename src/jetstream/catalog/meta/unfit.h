@@ -7,7 +7,8 @@
  * storage. One that is cut off from the hub of an account steps down from that account's streams.
  * One that is evacuated, or reaches some members' cluster only by way of a hub, steps down from the
  * catalog. These are only reluctant to lead: they keep a lead for which no willing replica exists.
- */
+ *
+ * A server with a broken link (link_watch.h) steps down in favour of servers that reach more. */
 #pragma once
 
 #include "jetstream/call/jetstream_root.h"

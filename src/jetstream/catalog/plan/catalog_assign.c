@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "jetstream/catalog/meta/catalog_cluster.h"
 #include "jetstream/catalog/meta/min_replicas.h"
 #include "jetstream/catalog/meta/read_placement.h"
 #include "jetstream/catalog/meta/reassign.h"
@@ -100,6 +101,7 @@ static PlanServer describe_member(const Catalog *catalog, const Member *member) 
         .has_reported = has_seat && member->status.level != 0,
         .is_unfit = state.fault == FAULT_DISK || now_ns < atomic_count_get(&server->unfit_until_ns),
         .has_failed_disk = member->has_failed_disk,
+        .has_broken_link = catalog_links_of(catalog, server->number) == LINK_BROKEN,
         .missed_ns = state.missed_ns,
         .away_ns = member->absence.last_ns,
         .back_ns = now_ns - member->absence.ended_ns,
@@ -290,7 +292,8 @@ static void put_leader_first(const ApiCall *call, const Planner *planner, Storag
     for (size_t i = 0; i < count; i++) {
         const PlanServer *server = planner_server(planner, servers[i]);
         const uint32_t firsts = server->load.firsts;
-        if (server->is_online && !server->is_unfit && placement_free_bytes(server, storage) &&
+        if (server->is_online && !server->is_unfit && !server->has_broken_link &&
+            placement_free_bytes(server, storage) &&
             (firsts < fewest || (firsts == fewest && servers[i] == asker))) {
             fewest = firsts;
             at = i;

@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "jetstream/call/group_view.h"
 #include "jetstream/catalog/health/server_summary.h"
+#include "jetstream/catalog/meta/catalog_cluster.h"
 #include "jetstream/catalog/meta/step_down.h"
 #include "jetstream/catalog/plan/catalog_assign.h"
 #include "journal/raft/replica.h"
@@ -16,7 +17,6 @@ enum {
     STEP_DOWNS_PER_TICK = 16,
     ROUNDS_MAX = 20, /* new streams would keep the counts changing */
     STILL_ROUNDS = 2,
-    LAG_ENTRIES_MAX = 1024, /* of a successor: writes wait while it catches up */
 };
 
 /* ---- leaders that an operator has chosen ---- */
@@ -70,8 +70,7 @@ typedef struct GiveMail {
 static bool is_ready_to_lead(const GroupView *view, uint32_t server) {
     for (const PeerView *peer = view->peers; peer < view->peers + view->count; peer++)
         if (replica_server(peer->replica) == server)
-            return !peer->is_reluctant && !peer->is_unfit && peer->durable > 0 &&
-                   peer->lag <= LAG_ENTRIES_MAX;
+            return !peer->is_reluctant && step_down_is_peer_ready(peer);
     return false;
 }
 
@@ -148,7 +147,9 @@ static bool walk(LeaderBalance *balance, const Catalog *catalog) {
 
     mark_far_servers(catalog, &planner);
     for (size_t i = 0; i < planner.count; i++)
-        planner.servers[i].is_unfit |= is_being_filled(catalog, planner.servers[i].name);
+        planner.servers[i].is_unfit |=
+            is_being_filled(catalog, planner.servers[i].name) ||
+            catalog_links_of(catalog, planner.servers[i].number) != LINK_GOOD;
     for (size_t i = 0; i < planner.count && i < balance->leads.len; i++)
         planner.servers[i].leads = balance->leads.at[i];
     for (int seen = 0, given = 0; seen < STREAMS_PER_TICK && given < STEP_DOWNS_PER_TICK; seen++) {
@@ -200,6 +201,7 @@ static uint64_t digest_servers(const Catalog *catalog) {
         if (member->state == MEMBER_ACTIVE && !member->is_evacuated &&
             remote_server_is_online(member->server, now_ns) &&
             now_ns >= atomic_count_get(&member->server->unfit_until_ns) &&
+            catalog_links_of(catalog, member->server->number) == LINK_GOOD &&
             !jetstream_is_far(catalog->js, member->server->number))
             digest += hash_u64(member->online_since_ns + i);
     return digest;

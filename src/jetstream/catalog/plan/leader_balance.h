@@ -1,7 +1,7 @@
 /* LeaderBalance: some time after servers have come or gone, or replicas have moved, each server
  * that leads more than its share of the streams hands the rest to near servers whose replicas are
- * complete. A round counts the leaders, gives, and waits for the elections. Rounds end when the
- * counts stand still. On the catalog's worker. */
+ * complete and whose links are trusted. A round counts the leaders, gives, and waits for the
+ * elections. Rounds end when the counts stand still. On the catalog's worker. */
 #pragma once
 
 #include "base/vec.h"

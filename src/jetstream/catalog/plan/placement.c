@@ -299,7 +299,8 @@ static const PlanServer *best_of(const Planner *planner, const PlanStream *strea
         const double above = share_with(stream, server) - lowest;
         const Rank rank = {{
             !server->is_online,
-            server->is_unfit || placement_lack(planner, stream, server, NEED_ROOM).of_limit ||
+            server->is_unfit || server->has_broken_link ||
+                placement_lack(planner, stream, server, NEED_ROOM).of_limit ||
                 server->load.taken[stream->storage] > server->room.limit[stream->storage],
             lacks_account(planner, stream, server),
             lack_of_volume(planner, stream, server, ROOM_ALL) > 0,

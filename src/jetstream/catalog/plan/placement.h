@@ -24,7 +24,7 @@ typedef struct PlanServer {
     bool is_online;
     bool has_reported; /* its tags and limits are known, also if it is offline now */
     bool is_unfit;     /* its disk is full, slow or has failed, or it is shutting down */
-    bool has_failed_disk;
+    bool has_failed_disk, has_broken_link;
     uint64_t missed_ns;        /* as in ServerState */
     uint64_t away_ns, back_ns; /* the length of an earlier absence, and the time since then */
     ServerRoom room;
