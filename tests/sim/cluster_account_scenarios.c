@@ -60,9 +60,43 @@ static void all_lose_the_account(void) {
     finish();
 }
 
+/* Such a stream has no publishes to share with its successor. If its account returns during the
+ * step-down, it must take none: they would wait behind the pause, and get no answer. */
+static void leader_that_does_not_serve_steps_down(void) {
+    begin(3);
+    const Stream *stream = server_stream(a, book->name);
+    const bool does_transfer_fail = pick(2);
+
+    world.servers[a].is_disk_stalled = true;
+    (void)client_publish(a, book);
+    world_run(RETRY_MS);
+    server_enable_account(a, false);
+    for (uint64_t until_ms = world.now_ms + FAILOVER_MS; !journal_is_paused(&stream->group);) {
+        if (world.now_ms > until_ms)
+            seed_fail("a leader that does not serve does not step down");
+        world_step(1);
+    }
+    server_enable_account(a, true);
+    world_run(RETRY_MS);
+    (void)client_publish(a, book);
+    (void)client_publish(b, book);
+    world_run(RETRY_MS);
+    if (!stream_is_served(stream) || stream->group.held)
+        seed_fail("its account is back, and %s", stream->group.held ? "publishes wait" : "unused");
+    world_run(does_transfer_fail ? FAILOVER_MS : 0);
+    world.servers[a].is_disk_stalled = false;
+    world_run(FAILOVER_MS / 2);
+    if (!does_transfer_fail && watch_leader_of(book) == a)
+        seed_fail("the leader has stayed");
+    for (unsigned n = 0; n < world.count; n++)
+        publish_within(n, book, FAILOVER_MS);
+    finish();
+}
+
 const ClusterScenario cluster_account_scenarios[] = {
     SCENARIO(leader_loses_the_account),
     SCENARIO(only_a_server_without_the_account_has_all),
     SCENARIO(all_lose_the_account),
+    SCENARIO(leader_that_does_not_serve_steps_down),
     {0},
 };
