@@ -339,12 +339,6 @@ static bool is_from_member(const Message *message) {
     return message->from && message->from->ops->kind == PORT_PEER;
 }
 
-bool extensions_missed_check(const Message *message) {
-    const Rights *rights = is_from_member(message) ? message->from->ops->rights : NULL;
-    return is_from_member(message) &&
-           (!rights || rights->is_unchecked(message->from, message->subject));
-}
-
 static bool asks_for_presence(Slice to, const Message *message) {
     const Slice api = message->from ? api_prefix(to) : (Slice){0};
     return api.len &&

@@ -25,9 +25,6 @@ const Message *extensions_check_request(Account *account, Slice to, const Messag
  * counts. Nothing is reported. */
 bool extensions_may_publish(Port *from, Slice pattern);
 
-/* It comes from a member of the cluster whose release does not check. */
-bool extensions_missed_check(const Message *message);
-
 /* Of a request to `to` that binds a lease to its connection: a subject that has a subscriber while
  * that connection is open, on whichever member. Else empty. It may lie in out. */
 Slice extensions_presence(Slice to, const Message *message, Buf *out);

@@ -72,7 +72,6 @@ typedef struct PeerDistance {
     uint64_t session;
     uint64_t name_hash;
     uint64_t rtt_ns;
-    bool has_raft_lanes;
 } PeerDistance;
 
 struct Cluster {
@@ -126,11 +125,8 @@ typedef struct LinkSetup {
     Slice via;          /* as in Hello */
     uint64_t peer_jetstream_id;
     uint16_t port;
-    bool takes_slow_receivers;
-    bool takes_congestion, takes_reroutes, takes_withdrawals, takes_generations, takes_raft_lanes;
-    bool takes_authors;
+    bool takes_slow_receivers, takes_authors;
     bool is_dialled;
-    bool checks_extensions;
     Compression offered;    /* by this side: in the handshake, or since a reload */
     CompressionMode agreed; /* for this side */
     uint64_t ping_interval_ns, write_deadline_ns;
@@ -228,9 +224,8 @@ typedef struct Member {
     unsigned open_links;            /* control, and lanes on their homes */
     uint8_t open_lanes[LINK_LANES]; /* more than one while the older one ends */
     bool is_dialling[LINK_LANES];
-    unsigned lane_count; /* older releases have no Raft lanes */
-    Timer timer;         /* to dial lanes that are down */
-    Arena *news_arena;   /* of the newest news; NULL: none yet */
+    Timer timer;       /* to dial lanes that are down */
+    Arena *news_arena; /* of the newest news; NULL: none yet */
     News news;
     Slice news_text; /* as it came */
     Map counts;      /* of connection_counts.c */

@@ -49,7 +49,7 @@ void connection_counts_set(Cluster *main, Slice account, ConnectionKind kind, ui
     for (size_t i = 0; i < main->links.len; i++) {
         PeerLink *link = main->links.at[i];
         const Member *member = member_by_session(main->main, link->peer->session);
-        if (link_is_control(link) && member && member->news.counts)
+        if (link_is_control(link) && member)
             tell(link, account, of);
     }
 }

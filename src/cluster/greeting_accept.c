@@ -58,6 +58,8 @@ static const char *reason_to_refuse(Greeting *greeting, const Hello *hello, Buf 
                    (long long)hello->link);
         return buf_text(text);
     }
+    if (hello_is_too_old(hello))
+        return HELLO_TOO_OLD;
     if (hello->server_id.len == 0 || hello->server_name.len == 0 || hello->cluster.len == 0)
         return "malformed CONNECT";
     if (!greeting_is_certificate_known(greeting)) {

@@ -177,10 +177,12 @@ static const char *reason_to_leave(const Greeting *greeting, Buf *text) {
     const Hello *hello = &greeting->hello;
     if (hello->link != LINK_VERSION)
         return "its links have another version: update the older server";
+    if (hello_is_too_old(hello))
+        return HELLO_TOO_OLD;
     if (hello->server_id.len == 0 || hello->server_name.len == 0)
         return "malformed INFO";
     if (greeting->path == PATH_ASKS_FOR_TUNNEL)
-        return hello->tunnels ? NULL : "its release cannot pass connections on: upgrade it";
+        return NULL;
     if (greeting->path == PATH_IN_TUNNEL && !slice_equal(hello->server_id, greeting->wanted))
         return "another server answers at the wanted one's gateway port";
     if (greeting_is_for_lane(greeting))
@@ -201,10 +203,8 @@ static Slice choose_wanted(const Greeting *greeting) {
                    : (Slice){0};
     }
     const Member *member = member_by_session(main, greeting->purpose.session);
-    return member && member->lane_misses == LANE_MISSES_MAX && greeting->hello.tunnels &&
-                   !is_expected(greeting)
-               ? member->id
-               : (Slice){0};
+    return member && member->lane_misses == LANE_MISSES_MAX && !is_expected(greeting) ? member->id
+                                                                                      : (Slice){0};
 }
 
 static void consider_tunnel(Greeting *greeting) {

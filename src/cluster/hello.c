@@ -20,7 +20,6 @@ static const JsonField hello_fields[] = {
     FLAG(dynamic),
     FLAG(congestion),
     FLAG(reroutes),
-    FLAG(withdrawals),
     FLAG(generations),
     FLAG(authors),
     FLAG(raft_lanes),

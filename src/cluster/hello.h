@@ -29,24 +29,20 @@ typedef struct Hello {
     int64_t link; /* version; 0 = the other side is no Holdwater route */
     Slice server_id, server_name, version;
     Slice cluster, gateway;
-    bool dynamic;           /* the cluster's name is generated */
-    bool congestion;        /* it understands FRAME_CONGESTION */
-    bool reroutes;          /* and FRAME_REROUTED */
-    bool withdrawals;       /* and FRAME_WITHDRAWAL */
-    bool generations;       /* and FRAME_GENERATION, FRAME_SYNC and FRAME_SYNCED */
-    bool authors;           /* and FRAME_AUTHOR, and the author of a FRAME_CALL */
-    bool slow_receivers;    /* and FRAME_SLOW_RECEIVER */
-    bool raft_lanes;        /* it accepts LANE_RAFT and LANE_BULK */
-    bool checks_extensions; /* by the permissions of its clients (bus/extensions.h) */
-    Slice compression;      /* its mode for lanes; empty: it cannot compress */
-    uint64_t jetstream_id;  /* cluster_set_jetstream_id; older releases send none */
+    bool dynamic; /* the cluster's name is generated */
+    /* Every peer has these features. Releases up to 0.5.0 use them only if the flags are set. */
+    bool congestion, reroutes, generations, raft_lanes, checks_extensions;
+    bool authors;          /* It understands FRAME_AUTHOR, and the author of a FRAME_CALL. */
+    bool slow_receivers;   /* It understands FRAME_SLOW_RECEIVER. */
+    Slice compression;     /* its mode for lanes; empty: it cannot compress */
+    uint64_t jetstream_id; /* cluster_set_jetstream_id */
     Slice nonce;
     bool auth_required, agreed;
     Slice salt; /* of the password, which is bcrypt: the proof is made with its hash */
     Slice user, proof;
     bool is_lane; /* else control */
     int64_t lane;
-    bool tunnels;    /* it understands tunnel_to */
+    bool tunnels;    /* Releases up to 0.5.0 ask a gateway for a tunnel only if it sets this. */
     Slice tunnel_to; /* the id of the server that is wanted: see tunnel.h */
     Slice via;       /* in a tunnel: the name of the server that carries it */
     /* Fields by which other kinds of connections are recognised. */
@@ -54,6 +50,17 @@ typedef struct Hello {
     uint64_t client_id;      /* a client port's INFO */
     int64_t route_pool_size; /* nats-server's cluster port */
 } Hello;
+
+/* Both sides of a handshake give this reason. Release 0.3.0 cannot read all earlier stores. */
+#define HELLO_TOO_OLD                                                                              \
+    "releases before 0.3.0 cannot run beside this one: install 0.4.0 on all servers first, or "    \
+    "stop them all for the upgrade"
+
+/* The handshake has no number of a release. But 0.1.0 and 0.2.0 differ from all later ones in that
+ * they set the first of these flags without the second. */
+static inline bool hello_is_too_old(const Hello *hello) {
+    return hello->congestion && !hello->generations;
+}
 
 /* Texts lie in arena. */
 MUST_CHECK Status hello_read(Slice json, Arena *arena, Hello *out);
@@ -73,7 +80,7 @@ typedef struct NewsMember {
     bool jetstream;                 /* it is known to have it */
 } NewsMember;
 
-/* Older releases do not tell. */
+/* A member counts as untold until its first news. */
 enum { JETSTREAM_UNTOLD, JETSTREAM_PRESENT, JETSTREAM_ABSENT };
 
 /* Gossip: what a member sends over the control link, whenever it changes. */
@@ -81,7 +88,7 @@ typedef struct News {
     Slice cluster;
     bool dynamic;
     bool ldm;              /* takes no more clients */
-    bool counts;           /* understands FRAME_COUNT */
+    bool counts;           /* Releases up to 0.5.0 send FRAME_COUNT only if it is set. */
     int64_t jetstream;     /* JETSTREAM_* */
     uint64_t jetstream_id; /* as in Hello */
     Slice address;         /* where it listens for members; without a host: the one that is seen */

@@ -45,28 +45,8 @@ bool link_takes_slow_receivers(const PeerLink *link) {
     return link->setup->takes_slow_receivers;
 }
 
-bool link_takes_congestion(const PeerLink *link) {
-    return link->setup->takes_congestion;
-}
-
-bool link_takes_reroutes(const PeerLink *link) {
-    return link->setup->takes_reroutes;
-}
-
-bool link_checks_extensions(const PeerLink *link) {
-    return link->setup->checks_extensions;
-}
-
 bool link_takes_authors(const PeerLink *link) {
     return link->setup->takes_authors;
-}
-
-bool link_takes_generations(const PeerLink *link) {
-    return link->setup->takes_generations;
-}
-
-bool link_takes_withdrawals(const PeerLink *link) {
-    return link->setup->takes_withdrawals;
 }
 
 unsigned link_lane(const PeerLink *link) {

@@ -33,8 +33,7 @@ typedef struct PeerLink PeerLink; /* one socket to it: control or a lane */
 typedef enum LinkKind { LINK_ROUTE, LINK_GATEWAY } LinkKind;
 enum { LINK_KINDS = 2 };
 
-/* The Raft lanes, which older releases lack. The bulk lane counts as congested with little backlog.
- */
+/* These are the Raft lanes. The bulk lane counts as congested with little backlog. */
 enum { LANE_RAFT = CLUSTER_LANES, LANE_BULK, LINK_LANES };
 
 /* A server is far from this round trip on. */
@@ -133,19 +132,10 @@ Peer *link_peer(const PeerLink *link);
 bool link_is_control(const PeerLink *link);
 /* Below LINK_LANES; not for the control link. */
 unsigned link_lane(const PeerLink *link);
-/* The other server understands FRAME_CONGESTION; older releases do not. */
-bool link_takes_congestion(const PeerLink *link);
-bool link_takes_slow_receivers(const PeerLink *link); /* FRAME_SLOW_RECEIVER */
-/* The same for FRAME_REROUTED. */
-bool link_takes_reroutes(const PeerLink *link);
-/* The same for FRAME_WITHDRAWAL. */
-bool link_takes_withdrawals(const PeerLink *link);
-/* The same for the frames of peer_generation.c. */
-bool link_takes_generations(const PeerLink *link);
-/* The same for FRAME_AUTHOR, and the author of a FRAME_CALL. */
+/* The other server understands FRAME_SLOW_RECEIVER, which release 0.3.0 does not. */
+bool link_takes_slow_receivers(const PeerLink *link);
+/* It understands FRAME_AUTHOR and the author of a FRAME_CALL, which release 0.3.0 does not. */
 bool link_takes_authors(const PeerLink *link);
-/* The other server checks the permissions of its clients for extensions; older releases do not. */
-bool link_checks_extensions(const PeerLink *link);
 
 /* Below CLUSTER_PEERS_MAX, and the same on all workers. Another peer gets it only when all links to
  * this one are down. */
@@ -170,6 +160,5 @@ void cluster_each_peer(const Cluster *cluster, void (*each)(void *cookie, Peer *
 uint64_t cluster_rtt_ns(const Cluster *cluster, Slice name);
 /* The same for the furthest server that has a link. */
 uint64_t cluster_rtt_max_ns(const Cluster *cluster);
-/* The server of that name is far, and has the Raft lanes. */
+/* The server of that name is far. */
 bool cluster_is_far(const Cluster *cluster, Slice name);
-bool cluster_has_raft_lanes(const Cluster *cluster, Slice name);

@@ -37,7 +37,6 @@ static void announce(const PeerLink *control, uint64_t rtt_ns) {
         .session = control->peer->session,
         .name_hash = hash_slice(control->peer->name),
         .rtt_ns = rtt_ns,
-        .has_raft_lanes = control->setup->takes_raft_lanes,
     };
     take(main, &distance);
     for (unsigned i = 0; i < main->home->count && !main->is_ending; i++) {
@@ -90,10 +89,5 @@ uint64_t cluster_rtt_max_ns(const Cluster *cluster) {
 
 bool cluster_is_far(const Cluster *cluster, Slice name) {
     const PeerDistance *distance = cluster->rtt_max_ns >= LINK_FAR_NS ? find(cluster, name) : NULL;
-    return distance && distance->has_raft_lanes && distance->rtt_ns >= LINK_FAR_NS;
-}
-
-bool cluster_has_raft_lanes(const Cluster *cluster, Slice name) {
-    const PeerDistance *distance = find(cluster, name);
-    return distance && distance->has_raft_lanes;
+    return distance && distance->rtt_ns >= LINK_FAR_NS;
 }

@@ -111,7 +111,6 @@ Member *member_new(Cluster *main, LinkSetup *setup, const ClusterUrl *url,
         .is_tunnelled = setup->via.len > 0,
         .lane_misses = setup->via.len ? LANE_MISSES_MAX : 0,
         .jetstream_id = setup->peer_jetstream_id,
-        .lane_count = setup->takes_raft_lanes ? LINK_LANES : CLUSTER_LANES,
     };
     if (url) {
         member->url = (ClusterUrl){arena_copy(arena, url->host), arena_copy(arena, url->user),
@@ -191,7 +190,7 @@ void member_doubt(Member *member) {
 }
 
 static void dial_lanes(Member *member) {
-    for (unsigned lane = 0; member->may_have_lanes && lane < member->lane_count; lane++) {
+    for (unsigned lane = 0; member->may_have_lanes && lane < LINK_LANES; lane++) {
         const DialPurpose purpose = {.session = member->session,
                                      .lane = lane,
                                      .cluster = member->cluster,
@@ -482,7 +481,7 @@ static void on_news(void *cookie, PeerLink *link, FrameType type, Slice body, Sh
         learn_members(cluster, news);
     gateways_learn(member);
     missing_links_review_soon(cluster->main->missing);
-    if (is_first && news->counts)
+    if (is_first)
         connection_counts_tell_all(cluster, link);
     if (is_same)
         return;

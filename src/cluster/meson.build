@@ -24,7 +24,6 @@ cluster_sources = files(
   'peer_lost.c',
   'peer_message.c',
   'peer_port.c',
-  'peer_withdrawal.c',
   'pulses.c',
   'replica_link.c',
   'routes.c',

@@ -215,7 +215,7 @@ static void review_gossip(MissingLinks *all, const Map *linked, const NewsMember
 
 static void review_member(MissingLinks *all, const Map *linked, const Member *member) {
     const News *news = &member->news;
-    for (unsigned lane = 0; member->may_have_lanes && lane < member->lane_count; lane++)
+    for (unsigned lane = 0; member->may_have_lanes && lane < LINK_LANES; lane++)
         if (!member->open_lanes[lane])
             note(all, member->id, member->name, member->cluster);
     for (size_t i = 0; i < news->member_count; i++)

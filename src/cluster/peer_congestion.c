@@ -92,7 +92,7 @@ void peer_check_congestion(PeerPort *peer, Slice subject, Slice reply) {
     Account *account = peer->account->account;
     const PeerLink *link = peer->lane->link;
     peer->lane->unchecked_bytes = rand_below(&peer->port.home->rand, PEER_BYTES_PER_CHECK / 2);
-    if (link_takes_congestion(link) && may_add(&peer->congested_here, FRAME_CONGESTION, subject) &&
+    if (may_add(&peer->congested_here, FRAME_CONGESTION, subject) &&
         bus_is_congested_here(account, subject))
         tell_congested(peer, FRAME_CONGESTION, &peer->congested_here, subject);
     if (link_takes_slow_receivers(link) && slice_starts_with(reply, LIT("$JS.ACK.")) &&

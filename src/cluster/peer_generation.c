@@ -22,8 +22,7 @@ static void send_generation(const PeerLane *lane, FrameType type, uint64_t gener
 
 void peer_tell_generation(PeerLane *lane, uint64_t generation) {
     lane->generation_out = generation;
-    if (link_takes_generations(lane->link))
-        send_generation(lane, FRAME_GENERATION, generation);
+    send_generation(lane, FRAME_GENERATION, generation);
 }
 
 static size_t ask(void *cookie, uint64_t at_least, GenerationAsker asker) {
@@ -34,8 +33,6 @@ static size_t ask(void *cookie, uint64_t at_least, GenerationAsker asker) {
         if (!lane || lane->count == 0) /* it carries no account */
             continue;
         link_ping(lane->link);
-        if (!link_takes_generations(lane->link))
-            continue;
         send_generation(lane, FRAME_SYNC, at_least);
         vec_push(&lane->askers, asker);
         asked++;

@@ -19,14 +19,6 @@ static bool may_be_imported(const PeerPort *peer, Slice subject) {
     return permissions == NULL || permissions_may_publish(permissions, subject);
 }
 
-/* The subject has no interest left for other servers, but still a taker: a stream that steps down.
- */
-static bool is_withdrawal(const PeerPort *peer, const InterestFrame *frame) {
-    return frame->members == 0 && frame->queue.len == 0 && frame->origin.len == 0 &&
-           link_takes_withdrawals(peer->lane->link) &&
-           account_unrouted(peer->account->account, frame->subject, frame->queue) > 0;
-}
-
 static void tell(PeerPort *peer, Slice subject, Slice queue, Slice origin, uint64_t members) {
     if (!may_be_imported(peer, subject))
         return;
@@ -35,13 +27,11 @@ static void tell(PeerPort *peer, Slice subject, Slice queue, Slice origin, uint6
                                  .subject = subject,
                                  .queue = queue,
                                  .origin = origin};
-    const FrameType type = is_withdrawal(peer, &frame) ? FRAME_WITHDRAWAL : FRAME_INTEREST;
-    char *to = link_reserve(peer->lane->link, type, interest_frame_room(&frame));
+    char *to = link_reserve(peer->lane->link, FRAME_INTEREST, interest_frame_room(&frame));
     link_commit(peer->lane->link, (size_t)(interest_frame_write(to, &frame) - to));
 }
 
-/* No members in this queue group, ahead of the end of plain interest, means sub_remove_lost. An
- * older release finds no such group, and ignores the frame. */
+/* No members in this queue group, ahead of the end of plain interest, means sub_remove_lost. */
 static const Slice lost_queue = LIT("$HW.LOST");
 
 static void tell_change(PeerPort *peer, Slice subject, Slice queue, Slice origin, uint64_t before,
@@ -206,7 +196,7 @@ static bool may_be_exported(const PeerPort *peer, Slice subject, Slice queue) {
     return permissions == NULL || permissions_may_subscribe(permissions, subject, queue);
 }
 
-Sub *peer_find_sub(PeerPort *peer, const InterestFrame *frame) {
+static Sub *find_sub(PeerPort *peer, const InterestFrame *frame) {
     Search search = {&peer->port, frame->origin, NULL};
     account_each_server_sub(peer->account->account, frame->subject, frame->queue, compare, &search);
     return search.found;
@@ -214,17 +204,16 @@ Sub *peer_find_sub(PeerPort *peer, const InterestFrame *frame) {
 
 void peer_on_interest(PeerPort *peer, const InterestFrame *frame) {
     Account *account = peer->account->account;
-    Sub *sub = peer_find_sub(peer, frame);
+    Sub *sub = find_sub(peer, frame);
     if (frame->members == 0) {
         const bool is_lost = !sub && slice_equal(frame->queue, lost_queue);
         if (is_lost)
-            sub = peer_find_sub(
-                peer, &(InterestFrame){.subject = frame->subject, .origin = frame->origin});
+            sub = find_sub(peer,
+                           &(InterestFrame){.subject = frame->subject, .origin = frame->origin});
         if (sub)
             (is_lost ? sub_remove_lost : sub_remove)(sub);
         peer->lane->counts->subscriptions -= sub != NULL;
     } else if (sub) {
-        sub_set_withdrawn(sub, false);
         if (frame->queue.len)
             sub_set_members(sub, frame->members);
     } else if (may_be_exported(peer, frame->subject, frame->queue)) {

@@ -21,25 +21,14 @@ static Slice origin_of(const Port *port);
 static uint64_t ring_distance(const Port *port);
 static Slice cluster_of(const Port *port, uint64_t *out_rtt_ns);
 
-/* Permissions are checked by the client's own server. */
-static bool is_unrestricted(Port *port) {
-    return true;
-}
-
-static bool is_unchecked(Port *port, Slice subject) {
-    const PeerLane *lane = CONTAINER_OF(port, PeerPort, port)->lane;
-    return lane == NULL || !link_checks_extensions(lane->link);
-}
-
-static const Rights rights = {.is_unrestricted = is_unrestricted, .is_unchecked = is_unchecked};
-
+/* A peer has no Rights, since permissions are checked by the client's own server. */
 #define OPS_OF(gateway_)                                                                           \
     {                                                                                              \
         .kind = PORT_PEER, .is_congested = is_congested,                                           \
         .has_congested_stream = peer_has_congested_stream,                                         \
         .has_slow_receiver = peer_has_slow_receiver, .describe = describe, .identify = identify,   \
         .forward = forward, .objection = objection, .origin = origin_of,                           \
-        .ring_distance = ring_distance, .rights = &rights, .gateway = (gateway_)                   \
+        .ring_distance = ring_distance, .gateway = (gateway_)                                      \
     }
 const PortOps PEER_PORT_OPS[LINK_KINDS] = {
     [LINK_ROUTE] = OPS_OF(NULL), [LINK_GATEWAY] = OPS_OF(cluster_of)};
@@ -99,7 +88,7 @@ static void identify(Port *port, Buf *out) {
 static const char *objection(Port *port, Slice to, const Message *message, const Port *from) {
     const PeerLane *lane = peer_of(port)->lane;
     (void)to;
-    if (lane == NULL || (message_reroutes(message) > 0 && !link_takes_reroutes(lane->link)))
+    if (lane == NULL)
         return "";
     return from && (from->ops->kind == PORT_PEER || from->ops->kind == PORT_HUB) ? "" : NULL;
 }

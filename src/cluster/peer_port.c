@@ -316,15 +316,13 @@ static PeerPort *port_at(const PeerLane *lane, uint32_t account) {
     return account < lane->count ? lane->at[account] : NULL;
 }
 
-static bool take_interest(PeerLane *lane, FrameType type, Slice body) {
+static bool take_interest(PeerLane *lane, Slice body) {
     InterestFrame frame;
     if (interest_frame_read(body, &frame) != OK || !subject_is_valid(frame.subject) ||
         queue_is_marked(frame.queue))
         return false;
     PeerPort *peer = port_at(lane, frame.account);
-    if (peer && type == FRAME_WITHDRAWAL)
-        peer_on_withdrawal(peer, &frame);
-    else if (peer)
+    if (peer)
         peer_on_interest(peer, &frame);
     return peer != NULL;
 }
@@ -353,8 +351,7 @@ static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, S
         is_good = peer_on_author(lane, body);
         break;
     case FRAME_INTEREST:
-    case FRAME_WITHDRAWAL:
-        is_good = take_interest(lane, type, body);
+        is_good = take_interest(lane, body);
         break;
     case FRAME_CONGESTION:
     case FRAME_SLOW_RECEIVER:

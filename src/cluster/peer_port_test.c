@@ -37,7 +37,7 @@ struct PeerLink {
     Buf room; /* of link_reserve */
     FrameType type;
     LinkCounts counts;
-    bool is_congested, has_failed, is_of_old_release;
+    bool is_congested, has_failed;
 };
 
 struct Cluster {
@@ -105,26 +105,11 @@ bool link_is_control(const PeerLink *link) {
     (void)link;
     return false;
 }
-bool link_takes_congestion(const PeerLink *link) {
-    return !link->is_of_old_release;
-}
 bool link_takes_slow_receivers(const PeerLink *link) {
-    return !link->is_of_old_release;
-}
-bool link_takes_reroutes(const PeerLink *link) {
-    return !link->is_of_old_release;
-}
-bool link_checks_extensions(const PeerLink *link) {
-    return !link->is_of_old_release;
+    return true;
 }
 bool link_takes_authors(const PeerLink *link) {
-    return !link->is_of_old_release;
-}
-bool link_takes_generations(const PeerLink *link) {
-    return !link->is_of_old_release;
-}
-bool link_takes_withdrawals(const PeerLink *link) {
-    return !link->is_of_old_release;
+    return true;
 }
 bool link_is_draining(PeerLink *link) {
     return false;
@@ -629,19 +614,14 @@ static void what_is_on_its_way_to_a_member_that_left_goes_to_another(void **stat
     }
 }
 
-static void nothing_is_rerouted_to_an_older_release_or_a_client_without_echo(void **state) {
+static void nothing_is_rerouted_to_a_client_without_echo(void **state) {
     enum { MESSAGES = 100 };
     Fixture *fixture = *state;
     Client *leaving = client_at(fixture, 1, 0, 0), *stays = client_at(fixture, 2, 0, 0);
-    PeerLink *link = &fixture->nodes[1].links[2][account_lane(LIT("$G"))];
     (void)subscribe(stays, "work", "q");
-    for (int round = 0; round < 2; round++) {
-        link->is_of_old_release = round == 0;
-        stays->port.no_echo = round == 1;
-        publish_past_member(fixture, leaving, MESSAGES);
-        assert_in_range(stays->received, 1, MESSAGES - 1);
-        stays->received = 0;
-    }
+    stays->port.no_echo = true;
+    publish_past_member(fixture, leaving, MESSAGES);
+    assert_in_range(stays->received, 1, MESSAGES - 1);
 }
 
 static bool is_stream_congested;
@@ -699,7 +679,7 @@ static void publishers_wait_for_a_stream_on_another_server(void **state) {
     }
 }
 
-static void nobody_waits_for_a_server_that_is_gone_or_was_not_told(void **state) {
+static void nobody_waits_for_a_server_that_is_gone(void **state) {
     Fixture *fixture = *state;
     Client *client = client_at(fixture, 0, 1, 0);
     (void)subscribe(congested_stream(fixture, 0), "s.*", "");
@@ -708,60 +688,6 @@ static void nobody_waits_for_a_server_that_is_gone_or_was_not_told(void **state)
     part(fixture, 0, 1);
     settle(fixture);
     assert_false(must_wait(client, "s.0"));
-    join(fixture, 0, 1);
-    fixture->nodes[1].links[0][account_lane(LIT("$G"))].is_of_old_release = true;
-    settle(fixture);
-    assert_false(publish_until_paused(fixture, client, 1));
-}
-
-/* As a stream that steps down does it. Returns the subscription that is left. */
-static Sub *withdraw(Fixture *fixture, Client *stream) {
-    static const PortOps unrouted_ops = {
-        .kind = PORT_STREAM, .deliver = on_deliver, .is_unrouted = true};
-    Sub *routed = subscribe(client_at(fixture, 1, stream->port.home->index, 0), "s", "");
-    settle(fixture);
-    stream->port.ops = &unrouted_ops;
-    Sub *unrouted = subscribe(stream, "s", "");
-    sub_remove(routed);
-    return unrouted;
-}
-
-static void a_withdrawn_stream_gets_what_was_between_two_workers_of_another_server(void **state) {
-    Fixture *fixture = *state;
-    const unsigned home = home_of(&fixture->nodes[0], 0)->index;
-    Client *stream = client_at(fixture, 1, home, 1), *client = client_at(fixture, 0, !home, 0);
-    (void)withdraw(fixture, stream);
-    assert_true(take_frames(&fixture->nodes[0].links[1][account_lane(LIT("$G"))]));
-    for (unsigned turn = 0; turn < 4; turn++)
-        worker_turn(fixture->nodes[0].all[home], false);
-    assert_int_equal(publish(client, "s", "its worker has not heard yet"), 1);
-    settle(fixture);
-    assert_int_equal(stream->received, 1);
-    for (unsigned worker = 0; worker < WORKERS; worker++)
-        assert_int_equal(publish(client_at(fixture, 0, worker, 0), "s", ""), 0);
-    assert_int_equal(fixture->nodes[0].links[1][account_lane(LIT("$G"))].counts.subscriptions, 0);
-}
-
-static void interest_may_return_and_a_link_may_end_during_a_withdrawal(void **state) {
-    Fixture *fixture = *state;
-    const unsigned home = home_of(&fixture->nodes[0], 0)->index;
-    (void)withdraw(fixture, client_at(fixture, 1, home, 1));
-    assert_true(take_frames(&fixture->nodes[2].links[1][account_lane(LIT("$G"))]));
-    part(fixture, 1, 2);
-    (void)subscribe(client_at(fixture, 1, home, 0), "s", "");
-    settle(fixture);
-    for (unsigned worker = 0; worker < WORKERS; worker++) {
-        assert_int_equal(publish(client_at(fixture, 0, worker, 0), "s", ""), 1);
-        assert_int_equal(publish(client_at(fixture, 2, worker, 0), "s", ""), 0);
-    }
-}
-
-static void a_server_of_an_older_release_hears_of_a_withdrawal_too(void **state) {
-    Fixture *fixture = *state;
-    fixture->nodes[1].links[0][account_lane(LIT("$G"))].is_of_old_release = true;
-    (void)withdraw(fixture, client_at(fixture, 1, 0, 1));
-    settle(fixture);
-    assert_int_equal(publish(client_at(fixture, 0, 0, 0), "s", ""), 0);
 }
 
 static void accounts_are_apart_and_may_come_later(void **state) {
@@ -944,12 +870,9 @@ int main(void) {
         TEST(little_interest_goes_at_once_though_a_worker_is_behind),
         TEST(other_servers_get_the_share_of_members_that_leave),
         TEST(what_is_on_its_way_to_a_member_that_left_goes_to_another),
-        TEST(nothing_is_rerouted_to_an_older_release_or_a_client_without_echo),
+        TEST(nothing_is_rerouted_to_a_client_without_echo),
         TEST(publishers_wait_for_a_stream_on_another_server),
-        TEST(nobody_waits_for_a_server_that_is_gone_or_was_not_told),
-        TEST(a_withdrawn_stream_gets_what_was_between_two_workers_of_another_server),
-        TEST(interest_may_return_and_a_link_may_end_during_a_withdrawal),
-        TEST(a_server_of_an_older_release_hears_of_a_withdrawal_too),
+        TEST(nobody_waits_for_a_server_that_is_gone),
         TEST(accounts_are_apart_and_may_come_later),
         TEST(a_large_payload_and_headers_arrive_whole),
         TEST(leafnodes_get_a_message_once),

@@ -14,8 +14,8 @@ enum {
     FRAME_INTEREST,
     FRAME_MESSAGE,
     FRAME_CONGESTION,
-    FRAME_REROUTED,   /* u8 how often it was rerouted (bus/reroute.h) | as FRAME_MESSAGE */
-    FRAME_WITHDRAWAL, /* as FRAME_INTEREST, without members: peer_withdrawal.c */
+    FRAME_REROUTED, /* u8 how often it was rerouted (bus/reroute.h) | as FRAME_MESSAGE */
+    FRAME_RETIRED,  /* Earlier releases have it, and send it only to a peer that asks for it. */
     /* Each has one u64, a generation (peer_generation.c): */
     FRAME_GENERATION,    /* that of the messages that follow */
     FRAME_SYNC,          /* the receiver raises its workers to it */
@@ -94,8 +94,7 @@ struct PeerAccount {
     PeerPorts *ports;
     Account *account;
     VEC(PeerPort *) peers;
-    LinkCounts counts[LINK_KINDS];   /* of its messages, since the start */
-    struct Withdrawals *withdrawals; /* the newest that have not ended, or NULL */
+    LinkCounts counts[LINK_KINDS]; /* of its messages, since the start */
 };
 
 struct PeerPorts {
@@ -142,8 +141,6 @@ void peer_tell_all(PeerPort *peer);
 void peer_tell_more(PeerLane *lane);
 /* Before a request, while the peer lacks some interest: sends that in the reply subject. */
 void peer_tell_of_inbox(PeerPort *peer, Slice reply);
-/* The peer's subscription that the frame is about, or NULL. */
-Sub *peer_find_sub(PeerPort *peer, const InterestFrame *frame);
 /* The peer's interest has changed. */
 void peer_on_interest(PeerPort *peer, const InterestFrame *frame);
 
@@ -155,9 +152,6 @@ void peer_tell_generation(PeerLane *lane, uint64_t generation);
 bool peer_on_generation(PeerLane *lane, FrameType type, Slice body);
 /* The link has closed, so nobody waits for its answers. */
 void peer_end_syncs(PeerLane *lane);
-
-/* peer_withdrawal.c */
-void peer_on_withdrawal(PeerPort *peer, const InterestFrame *frame);
 
 /* peer_lost.c. For each message in a super-cluster with JetStream. True: drop it. */
 bool peer_may_be_outdated(PeerLane *lane);

@@ -16,7 +16,6 @@ typedef struct PulsedPeer {
     AtomicCount changes;
     /* The main worker's own. */
     PeerLink *control; /* NULL: it is down */
-    bool sends_pulses; /* older releases do not */
     unsigned silent_pulses;
 } PulsedPeer;
 
@@ -68,7 +67,7 @@ static void on_timer(Timer *timer) {
         PulsedPeer *peer = &pulses->peers[i];
         if (!peer->control)
             continue;
-        if (peer->sends_pulses && ++peer->silent_pulses == SILENT_PULSES_MAX)
+        if (++peer->silent_pulses == SILENT_PULSES_MAX)
             set_present(pulses, peer, false);
         pulses->send(peer->control, asks_all || !peer_cluster(link_peer(peer->control)).len);
         set_timer(pulses);
@@ -96,7 +95,6 @@ void pulses_on_link(Pulses *pulses, PeerLink *link, bool is_up) {
         return;
     }
     peer->control = is_up ? link : NULL;
-    peer->sends_pulses = false;
     peer->silent_pulses = 0;
     set_present(pulses, peer, is_up);
     if (!is_up)
@@ -109,7 +107,6 @@ void pulses_on_pulse(Pulses *pulses, const PeerLink *link) {
     PulsedPeer *peer = &pulses->peers[peer_index(link_peer(link))];
     if (peer->silent_pulses >= SILENT_PULSES_MAX)
         set_present(pulses, peer, true);
-    peer->sends_pulses = true;
     peer->silent_pulses = 0;
 }
 

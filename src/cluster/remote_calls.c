@@ -15,7 +15,7 @@ enum {
 };
 
 /* No catalog says these. A pulse may have the sender's monotonic time (u64), and by that asks for a
- * ClockReading. Older releases send it bare, and ignore what follows. */
+ * ClockReading. */
 enum { TELL_PULSE = 0, TELL_CLOCK = 255 };
 
 enum { CALL_PARTS = 7 }; /* account, subject, reply, client, presence, headers, payload */

@@ -153,10 +153,8 @@ static bool is_far(void *cookie, uint32_t number) {
 
 static bool has_bulk_lane(void *cookie, uint32_t number, bool only_if_far) {
     const ReplicaLink *replicas = cookie;
-    if (only_if_far)
-        return is_far(cookie, number);
-    const RemoteServer *server = jetstream_server(replicas->home->jetstream, number);
-    return server && cluster_has_raft_lanes(replicas->cluster, remote_server_name(server));
+    return only_if_far ? is_far(cookie, number)
+                       : jetstream_server(replicas->home->jetstream, number) != NULL;
 }
 
 static void relay_notice(const Worker *here, uint32_t group, const ConsensusMessage *notice) {

@@ -146,7 +146,7 @@ const char *tunnel_refusal(const Cluster *main, Slice to) {
     if (!member || member->cluster.len)
         return "that is no other server of this cluster";
     if (!find_gateway_port(member, &url))
-        return "that server has no gateway block, or an older release";
+        return "that server has no gateway block";
     return main->main->tunnels.len < TUNNELS_MAX ? NULL : "too many tunnels";
 }
 

@@ -21,14 +21,17 @@ from life import volume
 from life.events import EVENTS
 from life.life import Life
 from life.plan import FIXED, SETTINGS, plan_of, spell
-from life.releases import CURRENT
+from life.releases import CURRENT, STOPOVER, has
 from network import INSIDE, enter_namespaces, isolate
 
 
 def live(options, plan, obstacle):
     binaries = {name: os.path.abspath(path) for name, path in (*options.release, (CURRENT, options.binary))}
-    if obstacle or plan.settings.release not in binaries:
-        raise runner.Skip(obstacle or f"no server of release {plan.settings.release}")
+    first = plan.settings.release
+    needed = [first] if plan.settings.servers == 1 or has(first, "links to the current release") else [first, STOPOVER]
+    missing = [release for release in needed if release not in binaries]
+    if obstacle or missing:
+        raise runner.Skip(obstacle or f"no server of release {missing[0]}")
     isolate()
     folder = tempfile.mkdtemp(prefix=f"hw-life-{plan.seed}-")
     life = Life(plan, binaries, options.layer, options.cli, folder, options.verbose)

@@ -1,26 +1,27 @@
-"""A server whose handshake lacks the newer fields gets nothing that it does not know."""
+"""A server whose handshake lacks the newer fields gets nothing that it does not know, or is refused."""
 
 import json
+import socket
 import struct
 
 from line import Line
 from line_tests import put_behind
 from replicated import create, publish
-from rig import Cluster, hold_port
+from rig import ACCOUNTS, Cluster, hold_port
 from run import test
 from server import until
 
-NEWER_FIELDS = ("raft_lanes", "compression", "checks_extensions", "authors", "slow_receivers")
-OLDER_LANES = 8
-OLDER_FRAME_TYPES = {*range(1, 5), *range(32, 38), 96, 144, 145}
+FIELDS_AFTER_0_3 = ("authors", "slow_receivers")
+FIELDS_AFTER_0_2 = ("generations", *FIELDS_AFTER_0_3)
+FRAME_TYPES_OF_0_3 = {*range(1, 5), *range(32, 41), 96, 144, 145}
 FRAME_HEAD = struct.Struct("<IB")
 
 
 class Tap:
     """One direction of a link. It takes the newer fields out of the first line, and keeps the rest."""
 
-    def __init__(self, source):
-        self.source, self.hello, self.rest = source, None, bytearray()
+    def __init__(self, source, newer_fields):
+        self.source, self.newer_fields, self.hello, self.rest = source, newer_fields, None, bytearray()
 
     def recv(self, size):
         data = self.source.recv(size)
@@ -32,7 +33,7 @@ class Tap:
         if not data.endswith(b"\r\n"):
             return b""
         verb, text = data.split(b" ", 1)
-        self.hello = {name: value for name, value in json.loads(text).items() if name not in NEWER_FIELDS}
+        self.hello = {name: value for name, value in json.loads(text).items() if name not in self.newer_fields}
         return b"%s %s\r\n" % (verb, json.dumps(self.hello).encode())
 
     def frame_types(self):
@@ -48,29 +49,47 @@ class Tap:
 class OlderLine(Line):
     """Each end takes the other for an older release."""
 
-    def __init__(self, delay_s):
+    def __init__(self, newer_fields, delay_s=0):
         super().__init__(delay_s)
-        self.taps = []
+        self.newer_fields, self.taps = newer_fields, []
 
     def carry(self, source, sink, admit):
-        self.taps.append(tap := Tap(source))
+        self.taps.append(tap := Tap(source, self.newer_fields))
         super().carry(tap, sink, admit)
 
 
 @test(only_ours=True)
-def a_far_server_of_an_older_release_gets_no_new_lane_frame_or_compression(context):
-    cluster, payload = Cluster(context.binary, jetstream=True, block="compression: s2_fast"), b"plain " * 10_000
-    with OlderLine(delay_s=0.01) as line, hold_port() as closed:
+def a_far_server_of_release_0_3_gets_no_newer_frame(context):
+    cluster = Cluster(context.binary, jetstream=True, conf=ACCOUNTS)
+    with OlderLine(FIELDS_AFTER_0_3, delay_s=0.01) as line, hold_port() as closed:
         put_behind(line, far := cluster["n3"], closed)
         with cluster, far.wire() as wire:
             cluster.until_healthy()
             create(cluster, "S")
             for _ in range(20):
-                publish(wire, "S.x", payload)
+                publish(wire, "S.x", b"plain " * 10_000)
             until(lambda: far.get("/jsz").get("messages") == 20, far.log_text)
-            assert {route["compression"] for route in far.get("/routez")["routes"]} == {"not supported"}
-            lanes = {tap.hello.get("lane", 0) for tap in line.taps if tap.hello and tap.hello.get("is_lane")}
-            assert lanes == set(range(OLDER_LANES)), lanes
             types = {kind for tap in line.taps for kind in tap.frame_types()}
-            assert {96, 144} <= types <= OLDER_FRAME_TYPES, types
-            assert any(payload in tap.rest for tap in line.taps)
+            assert {96, 144} <= types <= FRAME_TYPES_OF_0_3, types
+
+
+@test(only_ours=True)
+def a_server_before_release_0_3_is_told_what_to_install_first(context):
+    advice = "install 0.4.0 on all servers first"
+    near, far = cluster = Cluster(context.binary, 2)
+    with OlderLine(FIELDS_AFTER_0_2) as line, hold_port() as closed:
+        put_behind(line, far, closed)
+        with cluster:
+            far.until_logged(advice)
+
+            def is_refused():
+                """The server gives a handshake only two seconds."""
+                with socket.create_connection(("127.0.0.1", near.cluster_port)) as peer, peer.makefile("rwb") as lines:
+                    hello = json.loads(lines.readline().removeprefix(b"INFO ")) | {"server_id": "OLD", "server_name": "old"}
+                    lines.write(b"CONNECT %s\r\n" % json.dumps({name: hello[name] for name in hello.keys() - FIELDS_AFTER_0_2}).encode())
+                    lines.flush()
+                    return advice in lines.readline().decode()
+
+            until(is_refused, near.log_text)
+            near.until_logged(advice)
+            assert near.remotes() == far.remotes() == 0

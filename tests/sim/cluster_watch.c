@@ -15,7 +15,6 @@
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/stream/handoff.h"
-#include "jetstream/stream/stream_subscriptions.h"
 #include "journal/raft/replica_private.h"
 #include "link_sim.h"
 #include "machine_sim.h"
@@ -282,8 +281,6 @@ static const char *trouble_of(const Book *book) {
     }
     if (!led)
         return book_is_live(book) ? "is gone" : NULL;
-    if (led->group.replica && stream_reach(led) != REACH_CLUSTER)
-        return "has a leader that is stepping down";
     /* Behind a pause, the lock of a transaction, or a handoff that has failed. */
     if (led->group.held || handoff_state(led) == HANDOFF_RESUMING)
         return "has writes that wait";

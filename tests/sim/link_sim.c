@@ -478,30 +478,10 @@ bool link_is_control(const PeerLink *link) {
 }
 
 bool link_takes_slow_receivers(const PeerLink *link) {
-    return link_takes_congestion(link);
-}
-
-bool link_takes_congestion(const PeerLink *link) {
-    return true;
-}
-
-bool link_takes_reroutes(const PeerLink *link) {
-    return true;
-}
-
-bool link_checks_extensions(const PeerLink *link) {
     return true;
 }
 
 bool link_takes_authors(const PeerLink *link) {
-    return true;
-}
-
-bool link_takes_generations(const PeerLink *link) {
-    return true;
-}
-
-bool link_takes_withdrawals(const PeerLink *link) {
     return true;
 }
 
@@ -584,8 +564,4 @@ uint64_t cluster_rtt_max_ns(const Cluster *cluster) {
 
 bool cluster_is_far(const Cluster *cluster, Slice name) {
     return cluster_rtt_ns(cluster, name) >= LINK_FAR_NS;
-}
-
-bool cluster_has_raft_lanes(const Cluster *cluster, Slice name) {
-    return true;
 }

@@ -450,12 +450,6 @@ static void run_call(ApiPort *port, const Message *message) {
         api_reply_error(call, error);
         return;
     }
-    if (call->endpoint->flags & API_WRITES && extensions_missed_check(message)) {
-        error = api_error(JSClusterUnSupportFeatureErr);
-        error.text = LIT("this request needs a newer release on the client's server, or JetStream");
-        api_reply_error(call, error);
-        return;
-    }
     send_to_worker(call);
 }
 

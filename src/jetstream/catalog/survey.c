@@ -183,15 +183,6 @@ static void write_question_head(Buf *out, uint8_t kind, Slice account) {
     buf_append(out, account);
 }
 
-void survey_ping(const Catalog *catalog, const RemoteServer *server, uint64_t ask) {
-    const Account *global = bus_account(catalog->js->home->bus, 0); /* every server has it */
-    Buf head = {0};
-
-    write_question_head(&head, SURVEY_STREAMS, account_name(global));
-    remote_ask_send(catalog, server, ask, buf_slice(&head));
-    buf_done(&head);
-}
-
 /* About the streams that server leads. */
 static void write_question(const Survey *survey, const RemoteServer *server, Buf *out,
                            size_t *out_groups) {

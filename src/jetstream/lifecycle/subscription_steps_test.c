@@ -12,6 +12,7 @@
 #include "jetstream/catalog/meta/step_down.h"
 #include "jetstream/lifecycle/stream_group_ops.h"
 #include "jetstream/start/jetstream.h"
+#include "jetstream/stream/handoff.h"
 #include "proto/archive.h"
 #include "proto/s2.h"
 #include "rig/heir.h"
@@ -415,22 +416,19 @@ static void begin_step_down(void) {
     has_heir = false;
 }
 
+/* No successor answers here. */
 static void a_leader_that_steps_down_stores_all_that_reaches_it(void **state) {
     unsigned sent = 0;
     create_beside_the_client(true);
-    const JournalGroup *group = &world_find_stream("S")->group;
+    const Stream *stream = world_find_stream("S");
     begin_step_down();
-    for (unsigned i = 0; i < 2 * STEPS && !journal_is_paused(group); i++) {
-        sent += has_interest("s.0.9999") + has_interest("s.9999.0");
+    assert_int_equal(handoff_state(stream), HANDOFF_ASKING);
+    for (; sent < 2 * STEPS && stream->js->step_downs.len; sent += 2) {
         publish_to_both_ends();
         short_step();
-        world.wall_ns += NS_PER_S / 4; /* the steps outlast the time for a transfer */
+        world.wall_ns += NS_PER_S / 4;
     }
-    assert_true(journal_is_paused(group));
-    expect_no_subscriptions();
-    expect_each_stored_once(sent);
-
-    world.wall_ns += 3 * (int64_t)NS_PER_S; /* nobody has taken the lead */
+    assert_int_equal(stream->js->step_downs.len, 0);
     short_steps();
     publish_to_both_ends();
     expect_each_stored_once(sent + 2);

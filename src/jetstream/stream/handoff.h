@@ -13,7 +13,7 @@
  * A leader that stays after its seal keeps the publishes until it has committed an entry behind
  * that index. Before that the successor may still store them, so the leader must not refuse one.
  *
- * Publishers are paused while either keeps much. Needs RECOVERY_LEVEL. */
+ * Publishers are paused while either keeps much. */
 #pragma once
 
 #include "jetstream/message/stream_read.h"

@@ -4,7 +4,6 @@
 #include "jetstream/index/packed.h"
 #include "jetstream/message/stream_wait.h"
 #include "jetstream/stream/stream_parts.h"
-#include "jetstream/stream/stream_subscriptions.h"
 #include "jetstream/stream/subject_mapping.h"
 #include "proto/headers.h"
 
@@ -90,8 +89,7 @@ static bool has_news(const Stream *stream) {
 
 static bool is_urgent(const Stream *stream) {
     const Republish *republish = &stream->parts->republish;
-    return republish->sent != position(stream) &&
-           ((!republish->logged && !republish->sent) || stream_reach(stream) != REACH_CLUSTER);
+    return !republish->logged && !republish->sent;
 }
 
 void republish_arm(Stream *stream) {

@@ -103,7 +103,7 @@ void stream_parts_stop(Stream *stream) {
 void stream_parts_abandon(Stream *stream) {
     StreamParts *parts = stream->parts;
     stream_parts_stop(stream);
-    stream_end_withdrawal(stream);
+    stream_allow_subscriptions(stream, true);
     parts->expiry.due_ns = INT64_MAX;
     update_race_free(parts->race);
     parts->race = NULL;

@@ -60,9 +60,9 @@ typedef struct Intake {
     /* After a handoff, lead_ns is when it heard of the seal. It also takes the publishes from this
      * generation on that were sent after it subscribed. 0: there was no handoff. */
     uint64_t first_generation, standby_ns;
-    bool is_audited;   /* audit_is_on, without its search */
-    bool is_congested; /* somebody was told so */
-    uint8_t reach;     /* a SubReach: less than the cluster after stream_withdraw */
+    bool is_audited;        /* audit_is_on, without its search */
+    bool is_congested;      /* somebody was told so */
+    bool may_not_subscribe; /* See stream_allow_subscriptions. */
     bool is_checking; /* a publish that has no entry yet: an answer now is not backed by a commit */
     unsigned held_refusals;            /* puback.c */
     struct HeldRefusal *late_refusals; /* NULL unless too many are held */

@@ -108,25 +108,22 @@ static void begin_first_set(Stream *stream) {
         intake->first_generation = 0;
         jetstream_ping_hubs(stream->js, intake->lead_ns);
     }
-    intake->taking = sub_set_new(stream, REACH_CLUSTER);
+    intake->taking = sub_set_new(stream);
     intake->taking->stream = stream;
 }
 
 static void begin_next_set(Stream *stream) {
     Intake *intake = &stream->parts->intake;
     sub_set_orphan(intake->coming, false);
-    intake->coming = sub_set_new(stream, intake->reach);
+    intake->coming = sub_set_new(stream);
 }
 
 void stream_subscribe(Stream *stream) {
     const Intake *intake = &stream->parts->intake;
-    const SubSet *newest = intake->coming ? intake->coming : intake->taking;
-    if (intake->reach != REACH_CLUSTER)
+    if (intake->may_not_subscribe)
         return;
-    if (!newest)
+    if (!intake->coming && !intake->taking)
         begin_first_set(stream);
-    else if (newest->port.ops->is_unrouted)
-        begin_next_set(stream);
     while (!intake->subscribing && !step(stream))
         continue;
 }
@@ -148,23 +145,8 @@ void stream_resubscribe(Stream *stream) {
 
 /* ---- unsubscribing ---- */
 
-void stream_withdraw(Stream *stream, SubReach reach) {
-    Intake *intake = &stream->parts->intake;
-    intake->reach = (uint8_t)reach;
-    republish_hand_over(stream);
-    if (!intake->taking)
-        return;
-    begin_next_set(stream);
-    if (!step(stream))
-        begin_task(stream);
-}
-
-SubReach stream_reach(const Stream *stream) {
-    return stream->parts->intake.reach;
-}
-
-void stream_end_withdrawal(Stream *stream) {
-    stream->parts->intake.reach = REACH_CLUSTER;
+void stream_allow_subscriptions(Stream *stream, bool is_allowed) {
+    stream->parts->intake.may_not_subscribe = !is_allowed;
 }
 
 void stream_unsubscribe(Stream *stream) {
@@ -173,18 +155,6 @@ void stream_unsubscribe(Stream *stream) {
     sub_set_remove(intake->taking);
     sub_set_remove(intake->going);
     intake->coming = intake->taking = intake->going = NULL;
-}
-
-bool stream_unsubscribe_in_steps(Stream *stream) {
-    Intake *intake = &stream->parts->intake;
-    if (intake->coming || intake->going)
-        return false;
-    intake->going = intake->taking;
-    intake->taking = NULL;
-    if (shrink_going(intake))
-        return true;
-    begin_task(stream);
-    return false;
 }
 
 void stream_orphan_subscriptions(Stream *stream, bool is_mute) {

@@ -21,17 +21,11 @@ bool stream_wait_for_subscriptions(Stream *stream, Wait *wait);
 /* The stream is about to be deleted, so those waits end now. */
 void stream_end_subscription_waits(Stream *stream);
 
-/* Those beyond reach will send it no more publishes, once no steps are under way. It takes those on
- * their way. After it has unsubscribed, it does not subscribe anew before stream_end_withdrawal or
- * the end of its lead. */
-void stream_withdraw(Stream *stream, SubReach reach);
-SubReach stream_reach(const Stream *stream);
-void stream_end_withdrawal(Stream *stream);
+/* While they are not allowed, stream_subscribe does nothing. The end of a lead allows them. */
+void stream_allow_subscriptions(Stream *stream, bool is_allowed);
 
 /* At once. */
 void stream_unsubscribe(Stream *stream);
-/* Call it until it returns true. The subscriptions that are left meanwhile take their messages. */
-bool stream_unsubscribe_in_steps(Stream *stream);
 /* The stream takes no more messages from now on. Very many subscriptions go in steps, and answer
  * "no responders" meanwhile, or with is_mute nothing. */
 void stream_orphan_subscriptions(Stream *stream, bool is_mute);

@@ -27,16 +27,11 @@ static bool is_congested(Port *port) {
     return set->stream && stream_is_congested(set->stream);
 }
 
-#define STREAM_OPS .kind = PORT_STREAM, .deliver = deliver, .is_congested = is_congested
-static const PortOps ops_by_reach[] = {
-    [REACH_CLUSTER] = {STREAM_OPS},
-    [REACH_SERVER] = {STREAM_OPS, .is_unrouted = true},
-    [REACH_WORKER] = {STREAM_OPS, .is_unrouted = true, .is_untold = true},
-};
+static const PortOps ops = {.kind = PORT_STREAM, .deliver = deliver, .is_congested = is_congested};
 
-SubSet *sub_set_new(const Stream *stream, SubReach reach) {
+SubSet *sub_set_new(const Stream *stream) {
     SubSet *set = mem_zalloc(sizeof *set);
-    set->port = (Port){.ops = &ops_by_reach[reach], .home = stream->group.home};
+    set->port = (Port){.ops = &ops, .home = stream->group.home};
     set->missing = stream->config->subject_count;
     set->chore.owner = stream->js;
     return set;

@@ -8,9 +8,6 @@
 
 enum { SUB_SET_STEP = 1024 }; /* so many subscriptions come or go in a step */
 
-/* Whose publishers know of the subscriptions. They take what others have sent already. */
-typedef enum SubReach { REACH_CLUSTER, REACH_SERVER, REACH_WORKER } SubReach;
-
 typedef struct SubSet {
     Port port; /* first */
     /* Takes the messages. NULL: the set is idle, and answers as the bus would without it. */
@@ -22,7 +19,7 @@ typedef struct SubSet {
 } SubSet;
 
 /* It is empty and idle. */
-SubSet *sub_set_new(const Stream *stream, SubReach reach);
+SubSet *sub_set_new(const Stream *stream);
 /* Takes a step. stream has the same subjects as at sub_set_new. True: none is missing. */
 bool sub_set_grow(SubSet *set, const Stream *stream);
 /* Takes a step. True: the set is empty. */

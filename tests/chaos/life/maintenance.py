@@ -5,7 +5,7 @@ from pathlib import Path
 
 from life import space
 from life.hosts import Host
-from life.releases import CURRENT
+from life.releases import CURRENT, STOPOVER
 
 
 def victims(life, whom):
@@ -42,6 +42,8 @@ def upgrade(life, how):
     elif how == "overwritten":
         recover = space.overwrite_until_refused(life)
     if how == "rolling":
+        if len(life.nodes) > 1 and not life.has("links to the current release"):
+            life.restart_each(lambda node: node.install(STOPOVER, life.nodes))
         life.restart_each(lambda node: node.install(CURRENT, life.nodes))
     else:
         take_down(life, life.nodes, Host.stop if how == "together" else Host.kill)

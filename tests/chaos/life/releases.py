@@ -2,6 +2,7 @@
 
 CURRENT = "current"  # the server under test
 RELEASES = ("preview", "0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", CURRENT)
+STOPOVER = "0.4.0"  # a rolling upgrade passes through it, if its release cannot run beside the current one
 FIRST_WITH = {
     "clusters": "0.1.0",
     "tls": "0.1.0",
@@ -11,6 +12,7 @@ FIRST_WITH = {
     "versions": "0.3.0",
     "status": "0.3.0",
     "backups": "0.3.0",
+    "links to the current release": "0.3.0",
     "jumps": "0.4.0",
 }
 

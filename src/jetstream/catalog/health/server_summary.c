@@ -265,12 +265,11 @@ static void append_appendix(Buf *body, Slice appendix) {
     buf_append(body, appendix);
 }
 
-/* Below RECOVERY_LEVEL the check of a settled cluster relies on the faults in the summaries. */
 static void append_report(Buf *body, const Catalog *catalog, const Sweep *sweep) {
     OwnReport *report = catalog->cluster->own_report;
     Buf lags = {0};
 
-    if (report && jetstream_has_level(catalog->js, RECOVERY_LEVEL))
+    if (report)
         own_report_write_lags(report, sweep->lags.at, sweep->lags.len, &lags);
     append_appendix(body, buf_slice(&lags));
     append_appendix(body, report ? own_report_bytes(report) : (Slice){0});

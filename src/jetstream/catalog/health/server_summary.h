@@ -1,6 +1,5 @@
 /* ServerSummary: what each server tells the others once a second, for monitoring. The catalog
- * learns from it only who hears whom, and whether a copy is complete. Releases before 0.2.0
- * send none and ignore the message. On the catalog's worker.
+ * learns from it only who hears whom, and whether a copy is complete. On the catalog's worker.
  */
 #pragma once
 

@@ -7,7 +7,6 @@
 #include "jetstream/catalog/health/own_report.h"
 #include "jetstream/catalog/meta/catalog_cluster.h"
 #include "jetstream/catalog/route/remote_ask.h"
-#include "jetstream/catalog/survey.h"
 #include "jetstream/index/packed.h"
 #include "journal/raft/replica.h"
 
@@ -186,11 +185,9 @@ static void ask_members(Catalog *catalog, SettledCheck *check) {
         const RemoteServer *server = poll->ask.servers.at[i];
         if (!server)
             settled_check_on_question(catalog, (Slice){0}, buf_slice(&body));
-        else if (jetstream_has_level(catalog->js, RECOVERY_LEVEL))
+        else
             remote->tell(remote->cookie, remote_server_name(server), CATALOG_ASK_SETTLED,
                          buf_slice(&body));
-        else
-            survey_ping(catalog, server, number);
     }
     buf_done(&body);
 }
@@ -200,14 +197,6 @@ static void write_known_fault(Buf *out, const Catalog *catalog, const Diagnosis 
         buf_append_lit(out, "this server is not a member of the cluster");
     else
         diagnosis_write_lines(out, diagnosis);
-    /* Above these levels each server answers for itself; below them it may send no summary. */
-    if (jetstream_has_level(catalog->js, RECOVERY_LEVEL) ||
-        !jetstream_has_level(catalog->js, OPERATIONS_LEVEL))
-        return;
-    for (size_t i = 0; i < diagnosis->server_count && out->len == 0; i++)
-        if (!diagnosis->servers[i].has_summary)
-            buf_printf(out, "%.*s has not reported its replicas yet",
-                       SLICE_ARG(diagnosis->servers[i].name));
 }
 
 static void begin(Worker *here, Mail *mail) {

@@ -2,10 +2,7 @@
  *
  * The check asks every member, this one too. Each has the meta leader confirm its catalog, judges
  * all groups by it, and answers with its first reason. Silence is a reason too. If the diagnosis
- * shows a fault already, nobody is asked.
- *
- * Below RECOVERY_LEVEL the others only show that they are alive. For their replicas the check then
- * relies on their summaries, which are up to a second old. */
+ * shows a fault already, nobody is asked. */
 #pragma once
 
 #include "jetstream/catalog/health/health.h"

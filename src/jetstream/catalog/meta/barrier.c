@@ -11,16 +11,12 @@
 #define BARRIER_WAIT_NS ((uint64_t)500 * NS_PER_MS)
 
 typedef struct Barrier {
-    Mail mail;   /* to the catalog's worker */
-    Round round; /* or round the workers */
+    Mail mail; /* to the catalog's worker */
     RemoteAsk ask;
     size_t account;
-    ApiCall *call;                 /* NULL: then is called on home */
+    ApiCall *call;
     void (*resume)(ApiCall *call); /* NULL: call is finished with answer */
     Buf answer;
-    Worker *home;
-    uint32_t group;
-    void (*then)(JetStream *js, uint32_t group);
 } Barrier;
 
 typedef struct RequestMail {
@@ -47,27 +43,15 @@ static void send_requests(Worker *here, Mail *mail) {
     mem_free(all);
 }
 
-static void on_passed(Worker *here, Mail *mail) {
-    Barrier *barrier = CONTAINER_OF(mail, Barrier, mail);
-
-    barrier->then(here->jetstream, barrier->group);
-    mem_free(barrier);
-}
-
 static void on_end(RemoteAsk *ask) {
     Barrier *barrier = CONTAINER_OF(ask, Barrier, ask);
     JetStream *js = ask->catalog->js;
 
-    if (!barrier->call && js->api) { /* without an API the server stops */
-        barrier->mail.arrive = on_passed;
-        worker_post(js->home, barrier->home, &barrier->mail);
-        return;
-    }
     if (barrier->resume && js->api)
         barrier->resume(barrier->call);
     else if (barrier->resume)
         api_drop(barrier->call);
-    else if (barrier->call)
+    else
         api_finish(barrier->call, &barrier->answer);
     mem_free(barrier);
 }
@@ -76,14 +60,13 @@ static void begin(Worker *here, Mail *mail) {
     Barrier *barrier = CONTAINER_OF(mail, Barrier, mail);
     Catalog *catalog = here->jetstream->catalog;
     RequestMail *requests = mem_zalloc(sizeof *requests);
-    const bool has_answer = barrier->call && !barrier->resume;
+    const bool has_answer = !barrier->resume;
     const Member *member;
 
-    if (barrier->call)
-        api_attach(barrier->call, here);
+    api_attach(barrier->call, here);
     for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
         if (member->server->number != members_own_number(catalog->members) &&
-            member->status.level >= 2 && remote_server_is_online(member->server, here->now_ns))
+            remote_server_is_online(member->server, here->now_ns))
             vec_push(&requests->servers, member->server);
     Worker *home = account_home(bus_account(here->bus, barrier->account));
     requests->mail.arrive = send_requests;
@@ -105,23 +88,6 @@ static void start(Worker *here, const Account *account, Barrier draft) {
     barrier->account = account_index(account);
     worker_fence(here); /* the account's home hears of the subscriptions first */
     worker_post(here, here->all[0], &barrier->mail);
-}
-
-void barrier_pass(JetStream *js, Account *account, uint32_t group,
-                  void (*then)(JetStream *js, uint32_t group)) {
-    start(js->home, account, (Barrier){.home = js->home, .group = group, .then = then});
-}
-
-static void on_workers_passed(Round *round) {
-    on_passed(round->home, &CONTAINER_OF(round, Barrier, round)->mail);
-}
-
-void barrier_pass_workers(JetStream *js, uint32_t group,
-                          void (*then)(JetStream *js, uint32_t group)) {
-    Barrier *barrier = mem_alloc(sizeof *barrier);
-
-    *barrier = (Barrier){.home = js->home, .group = group, .then = then};
-    round_begin(&barrier->round, js->home, on_workers_passed);
 }
 
 void barrier_finish(ApiCall *call, Buf *answer) {
@@ -173,7 +139,7 @@ static void send_confirmation(Round *round) {
 }
 
 /* Answers on the account's link, behind the messages that are on their way, also from the other
- * workers. Older releases ignore that wish. False: the asker has none, or is not known. */
+ * workers. False: the asker does not want that, or is not known. */
 static bool confirm_in_line(JetStream *js, Account *account, const RemoteRequest *request) {
     if (request->headers.len != sizeof(uint32_t) || request->payload.len != sizeof(uint64_t))
         return false;

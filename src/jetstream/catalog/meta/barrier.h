@@ -12,13 +12,6 @@
 /* api_finish behind the barrier. The other servers also apply the catalog as far as this one has.
  */
 void barrier_finish(ApiCall *call, Buf *answer);
-/* Calls then, on this worker, when the other servers have heard what the account has subscribed
- * and unsubscribed here so far. What they sent before they heard has arrived. */
-void barrier_pass(JetStream *js, Account *account, uint32_t group,
-                  void (*then)(JetStream *js, uint32_t group));
-/* The same for the other workers of this server. What they mailed before they heard has arrived. */
-void barrier_pass_workers(JetStream *js, uint32_t group,
-                          void (*then)(JetStream *js, uint32_t group));
 /* Takes call, and resumes it on the catalog's worker when what the other servers have sent for its
  * account so far has arrived. */
 void barrier_hold(ApiCall *call, void (*resume)(ApiCall *call));

@@ -2,7 +2,6 @@
  */
 #include <string.h>
 
-#include "base/bytes.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "jetstream/catalog/keys/catalog_keys.h"
@@ -15,16 +14,22 @@
 #include "jetstream/catalog/meta/super_cluster.h"
 #include "jetstream/stream/usage.h"
 
-/* Little-endian. Behind it: the cluster's name, then count tags, each behind its length; from level
- * 2 on a MemberStatus; from level 7 on the applied index of the catalog (u64); from level 8 on
- * the number of other clusters (u32); from level 10 on a MemberDisk, and min_replicas (u8) if it is
- * set; from level 12 on that byte in any case, and a ReportTail. */
+/* A report is little-endian. Behind its head come the cluster's name and the tags, each behind its
+ * length, a ReportState, min_replicas (u8) and a ReportTail. Releases before 0.5.0 end after
+ * min_replicas, or before it if that is not set. */
 typedef struct __attribute__((packed)) ReportHead {
     uint64_t store, cluster, index_last, max_file, max_memory;
     uint32_t named;
     uint16_t tag_count;
     uint8_t has_streams;
 } ReportHead;
+
+typedef struct __attribute__((packed)) ReportState {
+    MemberStatus status;
+    uint64_t index_applied; /* of the catalog */
+    uint32_t other_clusters;
+    MemberDisk disk;
+} ReportState;
 
 typedef struct __attribute__((packed)) ReportTail {
     uint64_t file_bytes, memory_bytes, volume_size, volume_used; /* as in ServerRoom */
@@ -93,12 +98,9 @@ void neighbours_tell_report(const CatalogCluster *cluster) {
     append_text(&body, options->cluster_name);
     for (size_t i = 0; i < options->tag_count; i++)
         append_text(&body, options->tags[i]);
-    const MemberStatus status = meta_seat_status(catalog);
-    buf_append_bytes(&body, &status, sizeof status);
-    buf_append_bytes(&body, &catalog->group.index_applied, sizeof(uint64_t));
-    bytes_append_u32(&body, own.other_clusters);
-    const MemberDisk disk = unfit_disk_report(&cluster->disk);
-    buf_append_bytes(&body, &disk, sizeof disk);
+    const ReportState state = {meta_seat_status(catalog), catalog->group.index_applied,
+                               own.other_clusters, unfit_disk_report(&cluster->disk)};
+    buf_append_bytes(&body, &state, sizeof state);
     buf_append_char(&body, (char)options->min_replicas);
     buf_append_bytes(&body, &tail, sizeof tail);
     join_announce(cluster);
@@ -112,7 +114,7 @@ void neighbours_tell_report(const CatalogCluster *cluster) {
                                .tags = options->tags,
                                .tag_count = options->tag_count,
                                .store = own.store,
-                               .status = status,
+                               .status = state.status,
                                .index_applied = catalog->group.index_applied,
                                .has_failed_disk = tail.has_failed_disk,
                                .room = room};
@@ -231,15 +233,10 @@ bool catalog_expects_servers(const Catalog *catalog) {
 static void admit(Catalog *catalog, Neighbour *neighbour, uint8_t level) {
     if (!cluster_level_admits(catalog, level))
         return;
-    if (super_cluster_concerns(catalog, &neighbour->facts)) {
+    if (super_cluster_concerns(catalog, &neighbour->facts))
         super_cluster_admit(catalog, neighbour, level);
-    } else if (level >= CATALOG_LEVEL || !catalog->has_changed_members) {
+    else
         neighbours_propose_member(catalog, neighbour->facts.name, neighbour->facts.store);
-    } else if (!neighbour->is_refused) {
-        neighbour->is_refused = true;
-        LOG_ERR("server cannot join JetStream until it is upgraded", "name=%.*s",
-                SLICE_ARG(neighbour->facts.name));
-    }
 }
 
 bool neighbours_has_own_jetstream(const CatalogCluster *cluster) {
@@ -270,25 +267,22 @@ static void note_cluster_name(const Catalog *catalog, FoundingServer *facts, Sli
     facts->cluster_name = slice_of_text(slice_to_text(name));
 }
 
-/* What later levels have added to a report. */
+/* The tail begins with a whole ReportState. */
 static void read_report_tail(Slice tail, MemberReport *report, FoundingServer *facts) {
-    if (tail.len < sizeof report->status)
-        return;
-    memcpy(&report->status, tail.ptr, sizeof report->status);
-    tail = slice_from_at(tail, sizeof report->status);
-    if (tail.len < sizeof report->index_applied)
-        return;
-    report->index_applied = bytes_get_u64(tail.ptr);
-    tail = slice_from_at(tail, sizeof report->index_applied);
-    if (bytes_cut_u32(&tail, &facts->other_clusters) && tail.len >= sizeof report->disk)
-        memcpy(&report->disk, tail.ptr, sizeof report->disk);
-    if (tail.len > sizeof report->disk &&
-        (uint8_t)tail.ptr[sizeof report->disk] <= STREAM_REPLICAS_MAX)
-        report->min_replicas = (uint8_t)tail.ptr[sizeof report->disk];
+    ReportState state;
     ReportTail last;
-    if (tail.len < sizeof report->disk + 1 + sizeof last)
+
+    memcpy(&state, tail.ptr, sizeof state);
+    report->status = state.status;
+    report->index_applied = state.index_applied;
+    report->disk = state.disk;
+    facts->other_clusters = state.other_clusters;
+    tail = slice_from_at(tail, sizeof state);
+    if (tail.len && (uint8_t)tail.ptr[0] <= STREAM_REPLICAS_MAX)
+        report->min_replicas = (uint8_t)tail.ptr[0];
+    if (tail.len < 1 + sizeof last)
         return;
-    memcpy(&last, tail.ptr + sizeof report->disk + 1, sizeof last);
+    memcpy(&last, tail.ptr + 1, sizeof last);
     report->has_failed_disk = last.has_failed_disk != 0;
     report->room = (ServerRoom){
         .stored = {[STORAGE_FILE] = last.file_bytes, [STORAGE_MEMORY] = last.memory_bytes},
@@ -301,7 +295,7 @@ void neighbours_on_report(CatalogCluster *cluster, Slice name, Slice body) {
     Catalog *catalog = cluster->catalog;
     Arena *arena = catalog->js->home->turn;
     ReportHead head;
-    MemberReport report = {.name = name, .status.level = 1};
+    MemberReport report = {.name = name};
 
     if (body.len < sizeof head)
         return;
@@ -311,7 +305,8 @@ void neighbours_on_report(CatalogCluster *cluster, Slice name, Slice body) {
     bool is_whole = cut_text(&body, &report.cluster);
     for (size_t i = 0; is_whole && i < head.tag_count; i++)
         is_whole = cut_text(&body, &tags[i]);
-    Neighbour *neighbour = is_whole ? need_neighbour(cluster, name) : NULL;
+    Neighbour *neighbour =
+        is_whole && body.len >= sizeof(ReportState) ? need_neighbour(cluster, name) : NULL;
     if (!neighbour)
         return;
     bool is_back = catalog->js->home->now_ns - neighbour->heard_ns > NEIGHBOUR_SILENCE_NS;
@@ -330,7 +325,7 @@ void neighbours_on_report(CatalogCluster *cluster, Slice name, Slice body) {
     note_cluster_name(catalog, &neighbour->facts, report.cluster);
     read_report_tail(body, &report, &neighbour->facts);
     neighbour->has_leader = report.status.has_leader;
-    neighbour->has_begun = head.cluster && (report.status.seat || report.status.level == 1);
+    neighbour->has_begun = head.cluster && report.status.seat;
     promise_judge(cluster);
     if (!catalog->members || cluster_level_refuses(catalog, neighbour, report.status.level))
         return;

@@ -3,7 +3,6 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/catalog/catalog_private.h"
-#include "jetstream/catalog/meta/barrier.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/stream/handoff.h"
 #include "jetstream/stream/republish.h"
@@ -25,7 +24,6 @@ typedef enum StepDownState {
     STEP_WAITING,      /* for the end of a handoff that has failed */
     STEP_HANDING_OFF,  /* stream/handoff.h */
     STEP_REPUBLISHING, /* the last publishes are applied, so that the successor repeats none */
-    STEP_WITHDRAWING,  /* in place of these two, without a handoff */
     STEP_DRAINING,     /* the group is paused from here on */
     STEP_TRANSFERRING,
 } StepDownState;
@@ -36,14 +34,12 @@ typedef enum StepDownCause { CAUSE_PLANNED, CAUSE_SLOW_DISK, CAUSE_HANGING_DISK 
 /* In JetStream.step_downs. */
 typedef struct StepDown {
     Timer timer;
-    Wait withdrawal; /* for the last of its steps */
     JetStream *js;
     uint32_t group;
     uint64_t from, to, until_ns;
     StepDownState state;
     StepDownCause cause;
     bool may_choose_again; /* once, and only if the request named no server */
-    bool is_withdrawing;   /* those beyond the stream's reach may not know it yet */
 } StepDown;
 
 static uint64_t hand_over_end_ns(const JetStream *js) {
@@ -194,64 +190,6 @@ static uint64_t choose_again(const StepDown *down, const JournalGroup *group) {
     return choose(down->js, group, 0, group->is_reluctant);
 }
 
-/* ---- below RECOVERY_LEVEL: the stream unsubscribes, and the servers of publishers wait ---- */
-
-/* A stream whose lead has ended meanwhile has its whole reach again. */
-static void end_withdrawing(JetStream *js, uint32_t group, SubReach reach, uint64_t pause_ns) {
-    StepDown *down = map64_get(&js->step_downs, group);
-    const Stream *stream = map64_get(&js->streams, group);
-
-    if (!down || !down->is_withdrawing || !stream ||
-        (stream_reach(stream) != reach && stream_reach(stream) != REACH_CLUSTER))
-        return;
-    down->is_withdrawing = false;
-    timer_set(js->home, &down->timer, js->home->now_ns + pause_ns);
-}
-
-/* The answer of an older release overtakes its publishes: they get one more poll interval. */
-static void on_servers_told(JetStream *js, uint32_t group) {
-    end_withdrawing(js, group, REACH_SERVER, POLL_NS);
-}
-
-static void on_workers_told(JetStream *js, uint32_t group) {
-    end_withdrawing(js, group, REACH_WORKER, 0);
-}
-
-static void tell_of_withdrawal(Wait *wait, WaitEnd end) {
-    const StepDown *down = CONTAINER_OF(wait, StepDown, withdrawal);
-    const Stream *stream = map64_get(&down->js->streams, down->group);
-
-    if (end != WAIT_READY || !down->is_withdrawing)
-        return;
-    if (stream_reach(stream) == REACH_SERVER)
-        barrier_pass(down->js, stream->account, down->group, on_servers_told);
-    else
-        barrier_pass_workers(down->js, down->group, on_workers_told);
-}
-
-/* A stream withdraws from the other servers, and then from the other workers of its own, through
- * which the servers' publishes come. It goes on storing what they have sent already. */
-static void withdraw(StepDown *down, Stream *stream, SubReach reach) {
-    wait_cancel(&down->withdrawal);
-    stream_withdraw(stream, reach);
-    down->is_withdrawing = reach == REACH_WORKER || jetstream_is_clustered(down->js);
-    down->withdrawal.done = tell_of_withdrawal;
-    if (!stream_wait_for_subscriptions(stream, &down->withdrawal))
-        tell_of_withdrawal(&down->withdrawal, WAIT_READY);
-}
-
-/* The pause begins only when the last subscription is gone: the stream cannot pass a publish on. */
-static void continue_withdrawal(StepDown *down, Stream *stream) {
-    if (stream_is_subscribing(stream)) /* its steps do not count */
-        down->until_ns = hand_over_end_ns(down->js);
-    if (down->is_withdrawing || journal_is_paused(&stream->group))
-        return;
-    if (stream_reach(stream) != REACH_WORKER)
-        withdraw(down, stream, stream_reach(stream) + 1);
-    else if (stream_unsubscribe_in_steps(stream))
-        pause_group(down, &stream->group);
-}
-
 /* ---- the steps ---- */
 
 static void try_handoff(StepDown *down, Stream *stream) {
@@ -260,6 +198,14 @@ static void try_handoff(StepDown *down, Stream *stream) {
         return;
     down->state = STEP_HANDING_OFF;
     handoff_begin(stream, down->to);
+}
+
+/* A stream that does not serve has no publishes to share. If it begins to serve now, it must take
+ * none: they would wait behind the pause, and get no answer when the lead goes. */
+static void pause_unserved(StepDown *down, Stream *stream) {
+    stream_allow_subscriptions(stream, false);
+    republish_hand_over(stream);
+    pause_group(down, &stream->group);
 }
 
 static void continue_handoff(StepDown *down, Stream *stream) {
@@ -289,8 +235,6 @@ static bool advance(StepDown *down, JournalGroup *group) {
         try_handoff(down, stream_of(group));
     if (down->state == STEP_HANDING_OFF || down->state == STEP_REPUBLISHING)
         continue_handoff(down, stream_of(group));
-    else if (down->state == STEP_WITHDRAWING)
-        continue_withdrawal(down, stream_of(group));
     if (down->state == STEP_DRAINING && gives_up_on_disk(down))
         transfer(group, down);
     return down->js->home->now_ns < down->until_ns || journal_is_transferring(group);
@@ -304,7 +248,7 @@ static void finish(StepDown *down) {
 
     map64_remove(&down->js->step_downs, down->group);
     if (stream) /* also with another replica than the one that began */
-        stream_end_withdrawal(stream);
+        stream_allow_subscriptions(stream, true);
     if (group && has_paused && journal_is_paused(group))
         journal_resume(down->js->journal, group);
     if (stream)
@@ -313,7 +257,6 @@ static void finish(StepDown *down) {
         stream_subscribe_in_steps(stream);
         stream_subscribe(stream);
     }
-    wait_cancel(&down->withdrawal);
     mem_free(down);
 }
 
@@ -360,18 +303,14 @@ static Status begin(JetStream *js, JournalGroup *group, StepDown draft) {
     down->from = journal_replica(group);
     down->until_ns = hand_over_end_ns(js);
     map64_put(&js->step_downs, group->id, down);
-    link_init(&down->withdrawal.link);
     timer_init(&down->timer, on_timer);
     timer_set(js->home, &down->timer, js->home->now_ns + POLL_NS);
-    if (!stream) {
+    if (!stream)
         pause_group(down, group);
-    } else if (stream_is_served(stream) && jetstream_is_clustered(js) &&
-               jetstream_has_level(js, RECOVERY_LEVEL)) {
+    else if (stream_is_served(stream))
         try_handoff(down, stream);
-    } else {
-        down->state = STEP_WITHDRAWING;
-        withdraw(down, stream, REACH_SERVER);
-    }
+    else
+        pause_unserved(down, stream);
     return OK;
 }
 
@@ -474,7 +413,6 @@ void step_downs_done(JetStream *js) {
 
     for (size_t at = 0; map64_next(&js->step_downs, &at, &key, &down);) {
         timer_cancel(js->home, &((StepDown *)down)->timer);
-        wait_cancel(&((StepDown *)down)->withdrawal);
         mem_free(down);
     }
     map64_done(&js->step_downs);

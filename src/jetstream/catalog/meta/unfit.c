@@ -14,10 +14,6 @@
 #include "journal/store_memory.h"
 #include "store/log/log_stats.h"
 
-/* An older release reports only a disk that hangs. Its writes are taken to need so long, so that
- * only a very slow leader gives way to it. */
-enum { UNREPORTED_WRITE_MS = 400 };
-
 static void step_down_from_all(Worker *here, Mail *mail) {
     (void)step_down_all(here->jetstream);
     mem_free(mail);
@@ -125,13 +121,11 @@ static void list_peer_disks(const Catalog *catalog, PeerDisks *out) {
          out->count < CLUSTER_PEERS_MAX && (member = members_at(catalog->members, i)) != NULL;
          i++) {
         const RemoteServer *server = member->server;
-        const uint32_t write_ms = member->disk.write_ms;
         if (server->number == members_own_number(catalog->members) || member_is_gone(member) ||
-            !remote_server_is_online(server, now_ns) ||
-            (!write_ms && now_ns < atomic_count_get(&server->unfit_until_ns)))
+            !remote_server_is_online(server, now_ns))
             continue;
         out->servers[out->count] = server->number;
-        out->write_ms[out->count++] = write_ms ? write_ms : UNREPORTED_WRITE_MS;
+        out->write_ms[out->count++] = member->disk.write_ms;
         out->are_all_good &= member->disk.state == DISK_GOOD;
     }
 }
