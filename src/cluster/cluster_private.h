@@ -1,4 +1,40 @@
-/* Cluster, Peer and PeerLink from the inside: for the files of this folder only. */
+/* How a server is connected to the other servers of its cluster or super-cluster.
+ *
+ * Every server has links to every other. A link is one TCP connection, which between clusters may
+ * pass through a third server (tunnel.h). Two servers share eleven links, and each lives on one
+ * worker thread, its home:
+ *
+ *     link              home               carries
+ *     control           the main worker    gossip, heartbeats, the messages between catalogs
+ *     lanes 0 to 7      lane % workers     interest, messages and requests of accounts; Raft
+ *     the Raft lane     lane % workers     Raft, if the other server is far
+ *     the bulk lane     lane % workers     snapshots and large appends, beside small writes
+ *
+ * An account's name selects its lane, so all that it sends to one server stays in order. Nothing
+ * orders two links against each other.
+ *
+ * Each worker has a Cluster. Three types stand for another server:
+ *
+ *     Route     An address that is configured or gossiped. The main worker dials it until a server
+ *               answers, and again when that server has gone (routes.c).
+ *     Member    A server that has a control link. Only the main worker has Members (members.c).
+ *     Peer      That server as one worker knows it, with the PeerLinks that live there (link.c).
+ *
+ * All links begin on the main worker:
+ *
+ * 1. One server dials, and the two shake hands (hello.h, greeting.c). If both have dialled, the
+ *    connection of the one with the lower id stays. It is the control link, and makes a Member.
+ * 2. The Member gets a session number, which is never used again, and by which workers name it in
+ *    their mail. So mail about an earlier connection cannot touch a later one.
+ * 3. The server that has dialled the control link dials the lanes, unless the two have different
+ *    JetStreams. After its own handshake, each lane's socket is mailed to its home in a LinkSetup.
+ * 4. Members gossip whom they are linked to, and the receiver makes Routes for those that it lacks.
+ *    A server that stays out of reach is reported (missing_links.h).
+ *
+ * A link ends when its socket closes, its pings get no answer, or its outbox overflows. Frames that
+ * were under way are lost then, and no link sends them again: each LinkHandler starts over at the
+ * next `up`. A lane that ends is dialled again. When the control link ends, the Member leaves and
+ * its lanes close; it is freed when the last home has reported that. */
 #pragma once
 
 #include "base/arena.h"
