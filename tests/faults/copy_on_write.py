@@ -87,11 +87,9 @@ def without_a_spare_it_is_a_full_disk_and_no_failed_one(context):
     with context.server() as server, Wire(server.port) as wire:
         bucket = create(wire)
         server.rule(WRITE, error=errno.ENOSPC, pattern="/log/")
-        inbox = wire.new_inbox()
-        bucket.send(wire, 0, bucket.filler, inbox)  # its commit fails, so it may get no answer
+        assert bucket.put(wire, [0])["err_code"] == OUT_OF_SPACE  # its commit fails
         until(lambda: "remove snapshots" in server.log_text(), server.log_text)
         assert bucket.put(wire, [0])["err_code"] == OUT_OF_SPACE
-        assert all(b'"error"' in op.data for op in wire.pending if op.subject == inbox), wire.pending
         assert server.get("/healthz?js-server-only=true")["warning"] == "JetStream store is out of space"
         assert "check the disk" not in server.log_text()
         server.heal()

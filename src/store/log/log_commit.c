@@ -277,6 +277,27 @@ static bool keep_block(Log *log, const Commit *commit, const BlockHead *head) {
     return status == OK;
 }
 
+/* The write of this block has failed for lack of space. True: so much of its body is missing in the
+ * file that no start can take it for written. The seal would tell that too, but it needs space. */
+static bool is_surely_unwritten(const Log *log, const BlockHead *head) {
+    enum { MISSING_BYTES_MIN = 16 }; /* more than a start can repair */
+    const uint64_t bytes = block_bytes(head->body_len);
+    uint64_t missing = 0;
+
+    if (!log_has_failed_for_space(log))
+        return false;
+    char *found = io_memory_new(bytes);
+    if (disk_read(log->file, found, bytes, log->offset) == OK)
+        for (uint64_t at = BLOCK_HEAD_BYTES; at < BLOCK_HEAD_BYTES + head->body_len; at++)
+            missing += found[at] != log->block[at];
+    io_memory_free(found, bytes);
+    return missing >= MISSING_BYTES_MIN;
+}
+
+static Status why_failed(const Log *log) {
+    return log_has_failed_for_space(log) ? ERR_FULL : ERR_IO;
+}
+
 static void advance(Log *log, const BlockHead *head) {
     log_count_commit(log, head, block_bytes(head->body_len));
     (void)atomic_count_add(&log->records, head->record_count);
@@ -329,7 +350,7 @@ static void refuse_first(Log *log, Status status) {
 
 static void log_commit_block(Log *log) {
     if (log_is_failed(log)) {
-        refuse_first(log, ERR_IO);
+        refuse_first(log, why_failed(log));
         return;
     }
     if (is_stale((WriteBatch *)log->pending_first)) {
@@ -349,8 +370,9 @@ static void log_commit_block(Log *log) {
     gather(log, &commit);
     fill_block(log, &commit, &head);
     if (!keep_block(log, &commit, &head)) {
-        mark_unsure(&commit);
-        give_back(log, &commit, ERR_IO);
+        if (!is_surely_unwritten(log, &head))
+            mark_unsure(&commit);
+        give_back(log, &commit, why_failed(log));
         return;
     }
     advance(log, &head);
@@ -374,6 +396,7 @@ static bool write_one(Log *log, WriteBatch *batch) {
     const Status status = write_block(log, &head);
     if (status != OK) {
         log_fail(log, log_failure_of(status, LOG_FAILURE_WRITE));
+        batch->is_unsure = !is_surely_unwritten(log, &head);
         return false;
     }
     uint64_t now_ns = clock_mono_ns();
@@ -401,9 +424,8 @@ bool log_write_here(Log *log, WriteBatch *batch) {
         return false;
     bool may = may_write_here(log, batch);
     if (may) {
-        batch->status = write_one(log, batch) ? OK : ERR_IO;
+        batch->status = write_one(log, batch) ? OK : why_failed(log);
         if (batch->status != OK) {
-            batch->is_unsure = true;
             note_refusal(batch);
             log_wake(log); /* going on is the log thread's to do */
         }
