@@ -165,8 +165,8 @@ static ApiError check_free_room(const ApiCall *call, const StreamConfig *config,
                                           : JSStorageResourcesExceededErr);
 }
 
-void catalog_append(Catalog *catalog, Proposal *proposal, RecordType type, Slice subject,
-                    Slice payload) {
+static void append(Catalog *catalog, Proposal *proposal, RecordType type, Slice subject,
+                   Slice payload, bool is_small) {
     const Record draft = {.type = type,
                           .time_ns = jetstream_now_ns(catalog->js),
                           .subject = subject,
@@ -174,20 +174,30 @@ void catalog_append(Catalog *catalog, Proposal *proposal, RecordType type, Slice
     const ProposalContext context = {.pointer = proposal};
 
     catalog_append_owed_deletes(catalog);
-    journal_append(catalog->js->journal, &catalog->group, &draft, &context,
-                   type != RECORD_STREAM_PUT ||
-                       (proposal && proposal->call && bucket_change_is_of_mark(proposal->call)));
+    journal_append(catalog->js->journal, &catalog->group, &draft, &context, is_small);
 }
 
-/* About the stream that its call names. */
-static void propose(Proposal *proposal, RecordType type, Slice payload) {
+/* A full store takes every change of the catalog but the config of a stream. */
+static bool is_small(const Proposal *proposal, RecordType type) {
+    return type != RECORD_STREAM_PUT ||
+           (proposal && proposal->call && bucket_change_is_of_mark(proposal->call));
+}
+
+void catalog_append(Catalog *catalog, Proposal *proposal, RecordType type, Slice subject,
+                    Slice payload) {
+    append(catalog, proposal, type, subject, payload, is_small(proposal, type));
+}
+
+/* About the stream that its call names. only_removes: it passes in a full store, like a purge. */
+static void propose(Proposal *proposal, RecordType type, Slice payload, bool only_removes) {
     const ApiCall *call = proposal->call;
     Buf key = {0};
 
     buf_append(&key, account_name(call->account));
     buf_append_char(&key, ' ');
     buf_append(&key, call->stream);
-    catalog_append(catalog_of(call), proposal, type, buf_slice(&key), payload);
+    append(catalog_of(call), proposal, type, buf_slice(&key), payload,
+           only_removes || is_small(proposal, type));
     buf_done(&key);
 }
 
@@ -207,7 +217,7 @@ void catalog_propose(ApiCall *call, RecordType type, Slice payload, const Stream
 
     if (config)
         proposal_reserve(proposal, config, old);
-    propose(proposal, type, payload);
+    propose(proposal, type, payload, config && old && stream_config_lowers_limits(config, old));
 }
 
 /* Proposes a new stream. Takes call. */
@@ -220,7 +230,7 @@ static void catalog_propose_create(ApiCall *call, const AssetFacts *facts,
     asset_facts_write(&payload, facts, config);
     proposal_reserve(proposal, config, NULL);
     proposal_assign(catalog_of(call), proposal, &facts->assignment, NULL);
-    propose(proposal, RECORD_STREAM_PUT, buf_slice(&payload));
+    propose(proposal, RECORD_STREAM_PUT, buf_slice(&payload), false);
     buf_done(&payload);
 }
 

@@ -1,5 +1,6 @@
 #include "jetstream/config/settings.h"
 
+#include "base/arith.h"
 #include "base/sort.h"
 
 static int by_key(const void *a, const void *b) {
@@ -78,6 +79,24 @@ void settings_apply_eviction(StreamConfig *config) {
 
     if (value.len)
         config->discard = slice_equal(value, LIT("true")) ? DISCARD_OLD : DISCARD_NEW;
+}
+
+bool stream_config_lowers_limits(const StreamConfig *config, const StreamConfig *old) {
+    const int64_t limits[][2] = {{config->max_msgs, old->max_msgs},
+                                 {config->max_bytes, old->max_bytes},
+                                 {config->max_age_ns, old->max_age_ns},
+                                 {config->max_msgs_per_subject, old->max_msgs_per_subject}};
+    bool is_lower = config->duplicate_window_ns < old->duplicate_window_ns ||
+                    config->subject_delete_marker_ttl_ns < old->subject_delete_marker_ttl_ns;
+
+    for (size_t i = 0; i < sizeof limits / sizeof *limits; i++) {
+        const uint64_t now = positive_or(limits[i][0], UINT64_MAX);
+        const uint64_t before = positive_or(limits[i][1], UINT64_MAX);
+        if (now > before)
+            return false;
+        is_lower |= now < before;
+    }
+    return is_lower;
 }
 
 bool stream_config_is_identical(const StreamConfig *a, const StreamConfig *b) {

@@ -41,3 +41,6 @@ bool setting_is_valid_flag(const StreamConfig *config, Slice key);
 void settings_apply_eviction(StreamConfig *config);
 /* As stream_config_equal, but the keys that begin with "_nats." count too. */
 bool stream_config_is_identical(const StreamConfig *a, const StreamConfig *b);
+/* config lowers a limit on what the stream keeps, and raises none. Its other settings may differ,
+ * since clients drop or add fields when they edit a config. */
+bool stream_config_lowers_limits(const StreamConfig *config, const StreamConfig *old);

@@ -46,7 +46,7 @@ static void on_timer(Timer *timer) {
     Stream *stream = parts->stream;
     if (!parts->config_retry.json.len)
         return;
-    if (parts->config_retry.in_flight == 0 && journal_health(stream->js->journal) == OK)
+    if (parts->config_retry.in_flight == 0 && journal_health(stream->js->journal) != ERR_IO)
         propose_again(stream, buf_slice(&parts->config_retry.json));
     else
         arm(stream);
