@@ -33,7 +33,7 @@ struct Checkpointer {
     uint64_t log_bytes;             /* of log between two checkpoints */
     uint64_t records_last, records; /* in the log before those heads; 0 after a start */
     LogPosition considered;         /* the log's head at the last checkpointer_consider */
-    uint64_t state_bytes, owed_bytes;
+    uint64_t state_bytes;
     uint64_t failures;
     bool is_due;
     unsigned requested; /* checkpoints that shall follow at once */
@@ -68,8 +68,6 @@ typedef struct Saving {
     size_t bytes; /* of all states */
     Buf replicas; /* their notes (replica_save) */
     LogPosition retained;
-    uint64_t merge_bytes; /* the largest of a group */
-    uint64_t owed_bytes;  /* of all groups */
     GroupFreeze freeze;
     uint32_t frozen; /* the group that is saved meanwhile */
     bool is_freezing, has_failed;
@@ -130,6 +128,7 @@ void checkpointer_free(Checkpointer *checkpointer) {
 void checkpointer_keep_index_files(Checkpointer *checkpointer, const JournalGroup *group,
                                    Slice state) {
     index_dir_note_needs(&checkpointer->index_files_last, group, state);
+    checkpointer->store->loaded_bytes += state.len;
 }
 
 void checkpointer_resume(Checkpointer *checkpointer, uint64_t generation, LogPosition floor,
@@ -319,7 +318,6 @@ static void begin(Checkpointer *checkpointer) {
     checkpointer->is_due = checkpointer->requested > 0;
     atomic_count_publish(&store->filled_begun, atomic_count_get(&store->filled));
     store_memory_begin_checkpoint(store->memory);
-    store_space_begin_checkpoint(store->space);
     checkpointer->records = log_records(store->log);
     checkpointer->floor = checkpointer->begun = log_head(store->log);
     if (store->keeps_floor || witness_has_unsaved_misses(store->witness))
@@ -362,18 +360,12 @@ static void save_replica(Saving *saving, const JournalGroup *group, State *state
     replica_save(group->replica, state->index, &saving->replicas);
 }
 
-static void note_merge(Saving *saving, const JournalGroup *group) {
-    if (group->merge_bytes > saving->merge_bytes)
-        saving->merge_bytes = group->merge_bytes;
-}
-
 /* Takes bytes. */
 static void add_state(Saving *saving, const JournalGroup *group, uint64_t index, Buf *bytes) {
     State state = {.group = group->id, .index = index, .bytes = *bytes};
     *bytes = (Buf){0};
     index_dir_note_needs(&saving->checkpointer->index_files, group, buf_slice(&state.bytes));
     save_replica(saving, group, &state);
-    note_merge(saving, group);
     vec_push(&saving->states, state);
     saving->bytes += state.bytes.len;
     saving->awaits_catalog_mail = group->id == 0;
@@ -385,16 +377,6 @@ static void save_now(Saving *saving, JournalGroup *group) {
     group->ops->save(group, &bytes);
     store_memory_note_state(saving->checkpointer->store->memory, bytes.len);
     add_state(saving, group, index, &bytes);
-}
-
-static void save_instead(Saving *saving, JournalGroup *group, const GroupFreeze *freeze) {
-    saving->owed_bytes += freeze->owed_bytes;
-    save_now(saving, group);
-}
-
-static void note_failure(Saving *saving, const JournalGroup *group) {
-    saving->has_failed = true;
-    note_merge(saving, group);
 }
 
 /* The group has applied only a part of an entry, or not all entries before the floor. */
@@ -423,9 +405,9 @@ static void on_frozen(GroupFreeze *freeze) {
              (must_wait(saving, group) || kept_state_is_needed(group)))
         step_back(saving, before);
     else if (is_there && freeze->status == ERR_AGAIN)
-        save_instead(saving, group, freeze);
+        save_now(saving, group);
     else if (is_there)
-        note_failure(saving, group);
+        saving->has_failed = true;
     saving->is_full |= freeze->status == ERR_FULL;
     buf_done(&freeze->state);
     saving->is_freezing = false;
@@ -530,10 +512,7 @@ static void on_saved(Worker *here, Mail *mail) {
     }
     checkpointer->retained = saving->retained;
     checkpointer->state_bytes = saving->bytes;
-    if (!saving->has_failed)
-        checkpointer->owed_bytes = saving->owed_bytes;
-    store_space_note_checkpoint(checkpointer->store->space, saving->bytes, saving->merge_bytes,
-                                checkpointer->owed_bytes);
+    store_space_note_checkpoint(checkpointer->store->space, saving->bytes);
     State traces = {.group = CHECKPOINT_TRACES};
     log_traces_save(checkpointer->store->log, &traces.bytes);
     if (traces.bytes.len)
@@ -593,6 +572,7 @@ static void write_checkpoint(OffloadJob *job) {
     if (write->status == OK)
         write->index_bytes =
             index_dir_sweep(write->checkpointer->store->dir, write->index_dir, &write->needed);
+    log_measure_now(store->log); /* the forecast is about to change by these files */
 }
 
 static void write_free(WriteJob *write) {
@@ -636,10 +616,9 @@ static void write_done(Worker *here, OffloadJob *job) {
                     checkpointer->store->dir, status_text(write->status));
     }
     checkpointer->failures = write->status == OK ? 0 : checkpointer->failures + 1;
-    store_space_end_checkpoint(checkpointer->store->space, write->status);
+    store_space_end_checkpoint(checkpointer->store->space, write->status,
+                               checkpointer->state_bytes);
     store_memory_end_checkpoint(checkpointer->store->memory, checkpointer->state_bytes);
-    if (write->status == ERR_FULL)
-        log_lend_space(checkpointer->store->log);
     atomic_count_publish(&checkpointer->store->filled_saved,
                          atomic_count_get(&checkpointer->store->filled_begun));
     checkpointer->write = NULL;

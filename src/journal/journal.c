@@ -47,6 +47,7 @@ void journal_init(Journal *journal, JournalStore *store, Worker *home, uint64_t 
     journal->ticks.window = REPLICA_WINDOW;
     list_init(&journal->writing);
     fills_init(journal);
+    journal->forecasts = forecasts_new();
     journal->reader = log_reader_new(store->log, home, cache_bytes);
     task_init(&journal->more, on_more);
     journal->hook.run = on_turn;
@@ -80,6 +81,7 @@ void journal_done(Journal *journal) {
     free_batches(&journal->unused);
     outcomes_done(&journal->outcomes);
     map64_done(&journal->offline);
+    forecasts_free(journal->forecasts);
     log_reader_free(journal->reader);
     list_remove(&journal->hook.link);
     if (journal->home->journal == journal)

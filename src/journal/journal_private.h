@@ -105,9 +105,9 @@ struct Journal {
     LogPosition nudged_at;
     bool is_nudge_out, wants_nudge;
     uint64_t stored, state_bytes; /* journal_count_stored and _state, in this turn */
-    uint64_t indexed;             /* journal_count_index, in this turn */
     bool has_taken_memory;        /* in this turn */
     CleanRound *round;            /* that is at work here; NULL = none */
+    Forecasts *forecasts;
     PendingOutcomes outcomes;
     Map64 offline; /* journal_offline_groups */
 
@@ -164,6 +164,7 @@ struct JournalStore {
     bool is_index_file_lost;    /* recovery: see journal_note_index_file_lost */
     bool has_damage;            /* journal_has_damage */
     uint64_t loaded_generation; /* recovery: of the checkpoint */
+    uint64_t loaded_bytes;      /* recovery: of its states */
     struct LogLookup *lookup;   /* while that is loaded; NULL: no index was rebuilt */
     bool lacks_checkpoint;      /* and the log is not complete */
     /* For offline.h. The maps are sets of group ids, and change only in recovery. */

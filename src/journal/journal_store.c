@@ -69,7 +69,7 @@ IndexCheck *journal_index_check(const Journal *journal) {
 }
 
 Status journal_store_start(JournalStore *store) {
-    store_space_plan(store->space);
+    store_space_start(store->space, store->loaded_bytes);
     Status status = log_start(store->log);
     store->is_started = status == OK;
     if (!store->is_started)

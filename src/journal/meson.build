@@ -2,6 +2,7 @@
 # maintenance/: Reclaims, compresses, erases and scrubs the log.
 journal_sources = files(
   'checkpointer.c',
+  'forecast.c',
   'group_share.c',
   'index_dir.c',
   'index_read.c',

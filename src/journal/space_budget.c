@@ -1,6 +1,7 @@
 #include "journal/space_budget.h"
 
 #include "base/arith.h"
+#include "base/assert.h"
 
 enum {
     MIB = 1024 * 1024,
@@ -43,17 +44,31 @@ static uint64_t segment_for(uint64_t step, uint64_t max) {
     return least(bytes, max);
 }
 
+/* A checkpoint is written while two are on the disk. The reserve has a step for new index files. */
+static uint64_t forecast_for(const SpaceFacts *facts, uint64_t state, uint64_t held,
+                             uint64_t step) {
+    return minus_or_zero(3 * (state + facts->marker_bytes), facts->kept_bytes + held) +
+           minus_or_zero(facts->unsaved_bytes, step) + facts->merge_bytes;
+}
+
 SpaceBudget space_budget(const SpaceFacts *facts) {
     const uint64_t capacity = facts->capacity;
     const uint64_t step = step_for(capacity);
     const uint64_t working = capacity / WORKING_SHARE;
     const uint64_t cleaning =
         most(step, least(facts->largest_segment, capacity / LARGEST_SEGMENT_SHARE));
-    SpaceBudget budget = {.step = step, .segment = segment_for(step, facts->segment_max)};
+    const uint64_t state = most(facts->state_bytes, facts->checkpoint_bytes);
+    /* Holding room for a checkpoint that cannot fit would stop the purge that makes it smaller. */
+    const uint64_t held = facts->checkpoint_bytes <= minus_or_zero(capacity, facts->used)
+                              ? facts->checkpoint_bytes
+                              : 0;
+    SpaceBudget budget = {.step = step,
+                          .segment = segment_for(step, facts->segment_max),
+                          .forecast = forecast_for(facts, state, held, step)};
 
-    budget.checkpoint_free = facts->checkpoint_bytes + step / 8;
-    budget.merge_free = budget.checkpoint_free + step / 2;
-    budget.spare_free = budget.merge_free + step + facts->merge_bytes;
+    budget.checkpoint_free = held + facts->claimed_bytes + step / 8;
+    budget.merge_free = budget.checkpoint_free + (state - held) + step / 2;
+    budget.spare_free = budget.checkpoint_free + step / 2 + step + budget.forecast;
     /* Without free space, the capacity is little more than the log. What is in flight can fill a
        segment, however small a step is. */
     budget.allocated =
@@ -63,10 +78,15 @@ SpaceBudget space_budget(const SpaceFacts *facts) {
     budget.deletion = least(step, budget.segment) / 2;
     budget.reserve = step + cleaning; /* the index of a step of log is hardly larger than that */
     budget.move = budget.reserve + step / 2;
-    budget.follow = budget.reserve + step;
-    budget.publish = budget.reserve + 2 * step + facts->owed_bytes;
-    budget.wanted = budget.publish + working + minus_or_zero(facts->merge_bytes, facts->owed_bytes);
+    budget.follow = budget.reserve + step + budget.forecast;
+    budget.publish = budget.follow + step;
+    budget.wanted = budget.publish + working;
     budget.tight = budget.wanted + most(working, 2 * step);
+
+    ASSERT(budget.tight >= budget.wanted && budget.wanted >= budget.publish &&
+           budget.publish >= budget.follow && budget.follow >= budget.move &&
+           budget.move >= budget.reserve && budget.reserve >= budget.deletion &&
+           budget.deletion >= budget.last);
 
     budget.retained =
         least(capacity / RETAINED_SHARE, minus_or_zero(capacity, facts->live + budget.tight) / 2);

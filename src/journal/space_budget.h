@@ -2,7 +2,8 @@
  * applies it.
  *
  * Room is what the log can still write (log_room). As it falls, one kind of writer after the other
- * stops, and those that give space back stop last. */
+ * stops, and those that give space back stop last. Messages also leave the room that the coming
+ * checkpoints and the largest merge of index files will take (forecast.h). */
 #pragma once
 
 #include <stdint.h>
@@ -13,9 +14,11 @@ typedef struct SpaceFacts {
     uint64_t live;             /* of records in the log */
     uint64_t segment_max;      /* the option segment_bytes */
     uint64_t largest_segment;  /* in the log; it may stem from a larger volume or an old release */
-    uint64_t checkpoint_bytes; /* of a checkpoint's file, and what merges have yet to write */
-    uint64_t merge_bytes;      /* of the largest merge of index files that did not fit */
-    uint64_t owed_bytes;       /* of index files that were put off, and must be written some day */
+    uint64_t checkpoint_bytes; /* of the last checkpoint that was made or tried */
+    uint64_t kept_bytes;       /* of the two that are on the disk */
+    uint64_t claimed_bytes;    /* that merges under way have yet to write */
+    /* As in Forecast. The merge is less the files that the next checkpoint will remove. */
+    uint64_t state_bytes, marker_bytes, unsaved_bytes, merge_bytes;
 } SpaceFacts;
 
 typedef struct SpaceBudget {
@@ -30,9 +33,13 @@ typedef struct SpaceBudget {
     /* Of spare segments: the room that is left if another program takes all free space. */
     uint64_t allocated;
 
-    /* Levels of room, in descending order. Purges, acks and Raft's votes pass at any level. */
+    /* What checkpoints and the largest merge will take of the room. */
+    uint64_t forecast;
+
+    /* Levels of room, in descending order. Those down to `follow` include the forecast. Purges,
+       lower limits, acks and Raft's votes pass at any level. */
     uint64_t tight;    /* below it cleaning runs without pauses */
-    uint64_t wanted;   /* publishers wait for it while cleaning keeps up: merges then fit */
+    uint64_t wanted;   /* publishers wait for it while cleaning keeps up */
     uint64_t publish;  /* below it publishers wait, or are refused if cleaning gains nothing */
     uint64_t follow;   /* a full follower takes no messages, unless the majority needs it */
     uint64_t move;     /* records move only to make room, and one segment at a time */

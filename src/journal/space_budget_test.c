@@ -23,7 +23,7 @@ static void the_levels_follow_the_volume_its_segments_and_its_merges(void **stat
         {65536, 256, 256, 0, 256, 320, 448, 1472, 2496}, /* large ones more */
         {1024, 64, 64, 0, 8, 72, 88, 104, 120},          /* also old ones */
         {128, 64, 64, 0, 4, 20, 28, 30, 38},             /* but not half of the volume */
-        {4096, 64, 32, 500, 32, 64, 128, 692, 756},      /* a merge refuses no publish */
+        {4096, 64, 32, 500, 32, 64, 628, 692, 756},      /* publishes leave room for a merge */
     };
 
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
@@ -40,13 +40,55 @@ static void the_levels_follow_the_volume_its_segments_and_its_merges(void **stat
     }
 }
 
+static void only_messages_leave_the_room_of_the_forecast(void **state) {
+    (void)state;
+    static const struct {
+        uint64_t checkpoint, kept, state, markers, unsaved, forecast; /* all in MiB */
+    } cases[] = {
+        {10, 20, 10, 0, 0, 0},  /* each checkpoint takes the place of an older one */
+        {10, 20, 5, 0, 0, 0},   /* the counts do not have all that a checkpoint has */
+        {10, 20, 15, 0, 0, 15}, /* growth comes into three of them */
+        {10, 12, 10, 0, 0, 8},  {0, 0, 0, 7, 0, 21},
+        {0, 0, 0, 0, 40, 8}, /* the reserve has a step for new index files */
+    };
+    const SpaceBudget plain = space_budget(&(SpaceFacts){.capacity = 4 * GIB, .segment_max = MIB});
+
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        const SpaceBudget budget =
+            space_budget(&(SpaceFacts){.capacity = 4 * GIB,
+                                       .segment_max = MIB,
+                                       .checkpoint_bytes = cases[i].checkpoint * MIB,
+                                       .kept_bytes = cases[i].kept * MIB,
+                                       .state_bytes = cases[i].state * MIB,
+                                       .marker_bytes = cases[i].markers * MIB,
+                                       .unsaved_bytes = cases[i].unsaved * MIB});
+        assert_int_equal(budget.publish, plain.publish + cases[i].forecast * MIB);
+        assert_int_equal(budget.follow, plain.follow + cases[i].forecast * MIB);
+        assert_int_equal(budget.reserve, plain.reserve);
+        assert_int_equal(budget.deletion, plain.deletion);
+        assert_int_equal(budget.checkpoint_free, plain.checkpoint_free + cases[i].checkpoint * MIB);
+    }
+}
+
+static void a_checkpoint_that_cannot_fit_leaves_the_free_space_to_a_purge(void **state) {
+    (void)state;
+    const SpaceFacts facts = {.capacity = 128 * MIB,
+                              .used = 100 * MIB,
+                              .segment_max = 64 * MIB,
+                              .checkpoint_bytes = 50 * MIB};
+    const SpaceBudget budget = space_budget(&facts);
+    assert_true(budget.checkpoint_free < MIB);
+    assert_true(budget.publish > facts.checkpoint_bytes);
+}
+
 static void every_volume_holds_the_default_limit_and_can_clean_a_segment(void **state) {
     (void)state;
     for (uint64_t capacity = 32 * MIB; capacity < 1000000 * GIB; capacity += capacity / 7) {
         const SpaceFacts facts = {.capacity = capacity,
                                   .live = capacity / 4 * 3,
                                   .segment_max = 64 * MIB,
-                                  .checkpoint_bytes = capacity / 100};
+                                  .checkpoint_bytes = capacity / 100,
+                                  .kept_bytes = capacity / 50};
         const SpaceBudget b = space_budget(&facts);
         const uint64_t levels[] = {b.tight,   b.wanted,   b.publish, b.follow, b.move,
                                    b.reserve, b.deletion, b.last,    0};
@@ -94,6 +136,8 @@ static void a_small_log_keeps_three_segments(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_levels_follow_the_volume_its_segments_and_its_merges),
+        cmocka_unit_test(only_messages_leave_the_room_of_the_forecast),
+        cmocka_unit_test(a_checkpoint_that_cannot_fit_leaves_the_free_space_to_a_purge),
         cmocka_unit_test(every_volume_holds_the_default_limit_and_can_clean_a_segment),
         cmocka_unit_test(a_volume_of_live_records_keeps_no_log_for_followers),
         cmocka_unit_test(the_spares_suffice_for_deletes_and_cleaning_without_free_space),

@@ -16,30 +16,38 @@ enum {
     HEADROOM_WAIT_MS = 1000,
     /* After so long they are refused, even though the cleaner is at work. */
     WAIT_MS_MAX = 30 * 1000,
+    /* A worker tells the others of its forecast when that has moved by this share of a step. */
+    GRAINS_PER_STEP = 64,
 };
+
+/* What a checkpoint has changed on the volume. */
+typedef struct Ended {
+    bool is_pending, is_written;
+    uint64_t bytes, claimed, replaced;
+} Ended;
 
 struct StoreSpace {
     JournalStore *store;
     Timer timer;
     uint64_t planned_capacity, planned_claim;
+    Ended ended;
+    uint64_t newest_bytes;          /* of the newest checkpoint on the disk */
     LogPosition head;               /* at the last look */
     uint64_t waiting_ns, halved_ns; /* since when publishers wait, or 0; see HEADROOM_WAIT_MS */
 
     /* all[0] writes these, and any thread reads them. */
-    AtomicCount live, largest_segment, checkpoint_bytes, merge_bytes, owed_bytes, round_bytes;
+    AtomicCount live, largest_segment, checkpoint_bytes, kept_bytes, round_bytes;
     AtomicCount unclaimed_capacity; /* before the merges of this checkpoint began */
     /* Publishers wait so far above the level `publish`. It approaches the level `wanted` by half of
      * what cleaning gains, so that they never wait for all of that at once. */
     AtomicCount headroom;
     AtomicCount is_full, is_reclaiming, is_watched;
 
-    AtomicCount claimed; /* IndexRoom */
+    /* IndexRoom. The files that the last checkpoint has replaced go with the next one. */
+    AtomicCount claimed, replaced, replaced_before;
 
-    /* The sum of journal_count_index, and the same as of the beginning of the last checkpoint that
-     * was written. */
-    AtomicCount indexed, indexed_saved;
-    uint64_t indexed_begun; /* as of the beginning of the one that is being made */
-    AtomicCount is_saving;  /* one is being made that is likely to succeed */
+    /* Any worker writes these: the store's Forecast, and the budget's step. */
+    AtomicCount state, markers, unsaved, merge, stale, step;
 };
 
 static void on_timer(Timer *timer);
@@ -67,16 +75,50 @@ static uint64_t open_claim(const StoreSpace *space) {
 
 SpaceBudget store_space_budget(const StoreSpace *space) {
     const Log *log = space->store->log;
+    const uint64_t replaced =
+        atomic_count_get(&space->replaced) + atomic_count_get(&space->replaced_before);
     const SpaceFacts facts = {.capacity = log_capacity(log),
                               .used = log_bytes_used(log),
                               .live = atomic_count_get(&space->live),
                               .segment_max = log_segment_bytes(log),
                               .largest_segment = atomic_count_get(&space->largest_segment),
-                              .checkpoint_bytes =
-                                  atomic_count_get(&space->checkpoint_bytes) + open_claim(space),
-                              .merge_bytes = atomic_count_get(&space->merge_bytes),
-                              .owed_bytes = atomic_count_get(&space->owed_bytes)};
+                              .checkpoint_bytes = atomic_count_get(&space->checkpoint_bytes),
+                              .kept_bytes = atomic_count_get(&space->kept_bytes),
+                              .claimed_bytes = open_claim(space),
+                              .state_bytes = atomic_count_get(&space->state),
+                              .marker_bytes = atomic_count_get(&space->markers),
+                              .unsaved_bytes = atomic_count_get(&space->unsaved),
+                              .merge_bytes =
+                                  minus_or_zero(atomic_count_get(&space->merge), replaced)};
     return space_budget(&facts);
+}
+
+uint64_t store_space_stale_bytes(const StoreSpace *space) {
+    return atomic_count_get(&space->stale) +
+           minus_or_zero(atomic_count_get(&space->checkpoint_bytes),
+                         atomic_count_get(&space->state));
+}
+
+/* Two workers may do this at once, and the older figures may stay. all[0] corrects them with its
+ * next plan. */
+static SpaceBudget set_limits(StoreSpace *space) {
+    const Forecast forecast = forecast_of_store(space->store);
+    atomic_count_set(&space->state, forecast.state);
+    atomic_count_set(&space->markers, forecast.markers);
+    atomic_count_set(&space->unsaved, forecast.unsaved);
+    atomic_count_set(&space->merge, forecast.merge);
+    atomic_count_set(&space->stale, forecast.stale);
+    const SpaceBudget budget = store_space_budget(space);
+    const uint64_t in_memory = store_memory_budget(space->store->memory).segment;
+
+    atomic_count_set(&space->step, budget.step);
+    log_set_limits(space->store->log,
+                   &(LogLimits){.segment_bytes = least_nonzero(budget.segment, in_memory),
+                                .free_min = budget.checkpoint_free,
+                                .free_for_spares = budget.spare_free,
+                                .spare_bytes_min = budget.allocated,
+                                .tight_room = budget.tight});
+    return budget;
 }
 
 IndexRoom journal_index_room(const Journal *journal) {
@@ -84,9 +126,9 @@ IndexRoom journal_index_room(const Journal *journal) {
     const SpaceBudget budget = store_space_budget(space);
     const uint64_t kept = budget.reserve + atomic_count_get(&space->round_bytes);
     return (IndexRoom){.bytes = minus_or_zero(log_room(space->store->log), kept),
-                       .bytes_max = minus_or_zero(log_room(space->store->log), budget.step),
                        .free_min = budget.merge_free,
-                       .claimed = &space->claimed};
+                       .claimed = &space->claimed,
+                       .replaced = &space->replaced};
 }
 
 Status journal_shown_health(const Journal *journal) {
@@ -115,22 +157,8 @@ static bool awaits_spares(const Log *log, const SpaceBudget *budget) {
     return in_files < budget->allocated && free_bytes >= budget->spare_free + budget->segment;
 }
 
-/* The reserve has a step for new index files, but publishers can outrun a slow checkpoint by more.
- * If they took that room, each later checkpoint would fail, and free nothing. */
-static bool awaits_checkpoint(const StoreSpace *space) {
-    if (!atomic_count_get(&space->is_saving))
-        return false;
-    const uint64_t unsaved =
-        minus_or_zero(atomic_count_get(&space->indexed), atomic_count_get(&space->indexed_saved));
-    const SpaceBudget budget = store_space_budget(space);
-    return unsaved > budget.step &&
-           log_room(space->store->log) < budget.publish + (unsaved - budget.step);
-}
-
 bool store_space_delays(const StoreSpace *space) {
     const Log *log = space->store->log;
-    if (!store_space_is_full(space) && awaits_checkpoint(space))
-        return true;
     if (!(log_is_tight(log) || log_is_contended(log)) || log_is_failed(log))
         return false;
     const SpaceBudget budget = store_space_budget(space);
@@ -138,15 +166,6 @@ bool store_space_delays(const StoreSpace *space) {
         return atomic_count_get(&space->is_reclaiming) && room_for_publishes(log) < budget.follow;
     return awaits_spares(log, &budget) ||
            room_for_publishes(log) < budget.publish + atomic_count_get(&space->headroom);
-}
-
-bool store_space_fits_merge(const StoreSpace *space) {
-    const Log *log = space->store->log;
-    const SpaceBudget budget = store_space_budget(space);
-    const uint64_t bytes = atomic_count_get(&space->merge_bytes);
-    const uint64_t free_bytes = minus_or_zero(log_capacity(log), log_file_bytes(log));
-    return atomic_count_get(&space->owed_bytes) && log_room(log) >= budget.reserve + bytes &&
-           free_bytes >= budget.merge_free + bytes;
 }
 
 bool store_space_is_low(const StoreSpace *space) {
@@ -166,12 +185,9 @@ bool store_space_admits(const StoreSpace *space, const Record *draft, bool is_sm
 uint64_t store_space_for_moves(const StoreSpace *space) {
     const SpaceBudget budget = store_space_budget(space);
     const uint64_t room = log_room(space->store->log);
-    const uint64_t headroom = atomic_count_get(&space->headroom);
-    const uint64_t merge_bytes = atomic_count_get(&space->merge_bytes);
-    const uint64_t kept = budget.publish + headroom;
+    const uint64_t kept = budget.publish + atomic_count_get(&space->headroom);
 
-    return minus_or_zero(room < kept ? room : kept,
-                         budget.move + (merge_bytes < headroom ? merge_bytes : headroom));
+    return minus_or_zero(room < kept ? room : kept, budget.move + budget.forecast);
 }
 
 bool journal_delays_messages(const Journal *journal, const JournalGroup *group,
@@ -185,16 +201,10 @@ bool journal_delays_messages(const Journal *journal, const JournalGroup *group,
 
 /* --- on each worker --- */
 
-void journal_count_index(Journal *journal, uint64_t new_subject_bytes) {
-    journal->indexed += INDEX_ENTRY_BYTES;
-    if (new_subject_bytes)
-        journal->indexed += INDEX_ENTRY_BYTES + new_subject_bytes;
-}
-
 void store_space_end_turn(Journal *journal) {
-    if (journal->indexed)
-        (void)atomic_count_add(&journal->store->space->indexed, journal->indexed);
-    journal->indexed = 0;
+    StoreSpace *space = journal->store->space;
+    if (forecasts_update(journal->forecasts, atomic_count_get(&space->step) / GRAINS_PER_STEP + 1))
+        (void)set_limits(space);
 }
 
 /* --- on all[0] --- */
@@ -205,49 +215,74 @@ static void set_headroom(StoreSpace *space, uint64_t bytes) {
     atomic_count_set(&space->headroom, bytes < max ? bytes : max);
 }
 
-void store_space_plan(StoreSpace *space) {
+static void plan(StoreSpace *space) {
     Log *log = space->store->log;
     space->planned_capacity = log_capacity(log);
     space->planned_claim = atomic_count_get(&space->claimed);
     if (!space->planned_claim)
         atomic_count_set(&space->unclaimed_capacity, space->planned_capacity);
-    const SpaceBudget budget = store_space_budget(space);
-    const uint64_t in_memory = store_memory_budget(space->store->memory).segment;
+    const SpaceBudget budget = set_limits(space);
 
-    log_set_limits(log, &(LogLimits){.segment_bytes = least_nonzero(budget.segment, in_memory),
-                                     .free_min = budget.checkpoint_free,
-                                     .free_for_spares = budget.spare_free,
-                                     .spare_bytes_min = budget.allocated,
-                                     .tight_room = budget.tight});
     set_headroom(space,
                  log_room(log) >= budget.wanted ? UINT64_MAX : atomic_count_get(&space->headroom));
+}
+
+void store_space_start(StoreSpace *space, uint64_t loaded_bytes) {
+    const JournalStore *store = space->store;
+
+    for (unsigned i = 0; i < store->all[0]->count; i++)
+        (void)forecasts_update(store->journals[i].forecasts, 1);
+    space->newest_bytes = loaded_bytes;
+    atomic_count_set(&space->kept_bytes, 2 * loaded_bytes);
+    plan(space);
 }
 
 void store_space_note_segments(StoreSpace *space, uint64_t live, uint64_t largest) {
     atomic_count_set(&space->live, live);
     atomic_count_set(&space->largest_segment, largest);
-    store_space_plan(space);
+    plan(space);
 }
 
-void store_space_note_checkpoint(StoreSpace *space, uint64_t bytes, uint64_t merge_bytes,
-                                 uint64_t owed_bytes) {
+void store_space_note_checkpoint(StoreSpace *space, uint64_t bytes) {
     atomic_count_set(&space->checkpoint_bytes, bytes);
-    atomic_count_set(&space->merge_bytes, merge_bytes);
-    atomic_count_set(&space->owed_bytes, owed_bytes);
-    store_space_plan(space);
+    plan(space);
 }
 
-/* Publishers do not wait for checkpoints that keep failing. */
-void store_space_begin_checkpoint(StoreSpace *space) {
-    space->indexed_begun = atomic_count_get(&space->indexed);
-    atomic_count_set(&space->is_saving, checkpointer_failures(space->store->checkpointer) <= 1);
+static void count_ended(StoreSpace *space) {
+    const Ended ended = space->ended;
+
+    space->ended = (Ended){0};
+    (void)atomic_count_sub(&space->claimed, ended.claimed);
+    (void)atomic_count_sub(&space->replaced, ended.replaced);
+    if (ended.is_written) {
+        atomic_count_set(&space->kept_bytes, ended.bytes + space->newest_bytes);
+        atomic_count_set(&space->replaced_before, ended.replaced);
+        space->newest_bytes = ended.bytes;
+    }
+    plan(space);
 }
 
-void store_space_end_checkpoint(StoreSpace *space, Status status) {
-    if (status == OK)
-        atomic_count_set(&space->indexed_saved, space->indexed_begun);
-    atomic_count_set(&space->is_saving, false);
-    atomic_count_set(&space->claimed, 0);
+/* The new files leave the forecast only when the log has seen them take their space. Otherwise
+ * writers would get that room for a moment. */
+static void count_ended_if_measured(StoreSpace *space) {
+    if (space->ended.is_pending && !log_awaits_measure(space->store->log))
+        count_ended(space);
+}
+
+/* A loan takes the room for deletes, so it is made only if the checkpoint can fit at all. */
+void store_space_end_checkpoint(StoreSpace *space, Status status, uint64_t bytes) {
+    Log *log = space->store->log;
+
+    if (space->ended.is_pending)
+        count_ended(space);
+    space->ended = (Ended){.is_pending = true,
+                           .is_written = status == OK,
+                           .bytes = bytes,
+                           .claimed = atomic_count_get(&space->claimed),
+                           .replaced = atomic_count_get(&space->replaced)};
+    count_ended_if_measured(space);
+    if (status == ERR_FULL && bytes <= minus_or_zero(log_capacity(log), log_bytes_used(log)))
+        log_lend_space(log);
 }
 
 void store_space_begin_round(StoreSpace *space, uint64_t bytes) {
@@ -303,9 +338,7 @@ static bool look(StoreSpace *space, uint64_t now_ns) {
         was_full ? room < resume_level(&budget) : room < budget.publish && !is_reclaiming;
 
     atomic_count_set(&space->is_reclaiming, is_reclaiming);
-    if (was_full && !lacks_room) /* a merge may free more, if publishes do not take its room */
-        set_headroom(space, atomic_count_get(&space->merge_bytes));
-    else if (was_full || (waits && !is_reclaiming))
+    if (was_full || (waits && !is_reclaiming))
         set_headroom(space, 0);
     set_full(space, lacks_room);
     return is_cleaning;
@@ -315,6 +348,8 @@ static void on_timer(Timer *timer) {
     StoreSpace *space = CONTAINER_OF(timer, StoreSpace, timer);
     const Log *log = space->store->log;
     const uint64_t now_ns = clock_mono_ns();
+
+    count_ended_if_measured(space);
     const bool is_active = look(space, now_ns) || log_head(log) != space->head;
 
     space->head = log_head(log);
@@ -336,9 +371,10 @@ static bool has_regained_room(const StoreSpace *space) {
 
 void store_space_consider(StoreSpace *space) {
     const Log *log = space->store->log;
+    count_ended_if_measured(space);
     if (log_capacity(log) != space->planned_capacity ||
         atomic_count_get(&space->claimed) != space->planned_claim)
-        store_space_plan(space);
+        plan(space);
     if (has_regained_room(space))
         (void)look(space, clock_mono_ns());
     const bool has_news = (store_space_is_unwatched(space) &&

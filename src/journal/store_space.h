@@ -1,7 +1,22 @@
 /* StoreSpace: applies the SpaceBudget to a store. It tells the log its limits, drives the cleaner
- * while room is tight, and decides whether publishes pass, wait or are refused. */
+ * while room is tight, and decides whether publishes pass, wait or are refused.
+ *
+ * Any worker lowers or raises the levels when its forecast moves. all[0] alone looks at a tight
+ * store, every SPACE_POLL_MS while something happens, and decides:
+ *
+ * - Publishes wait below the level `publish` and the headroom. Each second of waiting halves the
+ *   headroom, and half of what a round gains rebuilds it, up to the level `wanted`.
+ * - The store is full when the room is below `publish` and the cleaner expects no more, or when
+ *   publishes have waited for 30 s. It accepts them again a quarter of a step above `publish`.
+ * - While the volume has no free space, and for 10 s more unless space is given back, the log is
+ *   contended. Publishes then also wait while it makes the spares that it lacks, and it joins no
+ *   files for a block. Otherwise a block that fits only into the spares, the head and the free
+ *   space together has those files truncated, or waits for spares that are being removed.
+ * - A checkpoint that finds no space gets a part of a spare or of the head, if it can fit at all.
+ *   These loans become rarer while another program takes each of them (log_lend.c). */
 #pragma once
 
+#include "journal/forecast.h"
 #include "journal/journal.h"
 #include "journal/space_budget.h"
 #include "store/index_file/index_stack_write.h"
@@ -12,9 +27,6 @@
 bool journal_delays_messages(const Journal *journal, const JournalGroup *group,
                              uint64_t in_flight_bytes);
 enum { SPACE_POLL_MS = 5 };
-/* A message was stored, which the next index file will have. new_subject_bytes: the length of its
- * subject, or 0 if that file has the subject already. */
-void journal_count_index(Journal *journal, uint64_t new_subject_bytes);
 /* What a merge of index files may take of the checkpoint that is being made. Any worker. */
 IndexRoom journal_index_room(const Journal *journal);
 
@@ -34,16 +46,16 @@ typedef struct StoreSpace StoreSpace;
 StoreSpace *store_space_new(JournalStore *store);
 void store_space_free(StoreSpace *space);
 
-/* On all[0]: before the log starts, and at each submit step. */
-void store_space_plan(StoreSpace *space);
+/* Set-up, before the log starts. loaded_bytes: of the checkpoint that recovery has read. */
+void store_space_start(StoreSpace *space, uint64_t loaded_bytes);
+/* On all[0], at each submit step. */
 void store_space_consider(StoreSpace *space);
 /* On all[0]: the facts of the budget. */
 void store_space_note_segments(StoreSpace *space, uint64_t live, uint64_t largest);
-void store_space_note_checkpoint(StoreSpace *space, uint64_t bytes, uint64_t merge_bytes,
-                                 uint64_t owed_bytes);
-/* On all[0]. At the end, its merges have written what they claimed. */
-void store_space_begin_checkpoint(StoreSpace *space);
-void store_space_end_checkpoint(StoreSpace *space, Status status);
+void store_space_note_checkpoint(StoreSpace *space, uint64_t bytes);
+/* On all[0]. Its merges have written what they claimed. One that found no space gets a loan from
+ * the log. */
+void store_space_end_checkpoint(StoreSpace *space, Status status, uint64_t bytes);
 /* On all[0]: a round of cleaning is to write so much; it will give so much more than it took. */
 void store_space_begin_round(StoreSpace *space, uint64_t bytes);
 void store_space_end_round(StoreSpace *space, uint64_t gain);
@@ -59,11 +71,11 @@ bool store_space_is_unwatched(const StoreSpace *space);
 bool store_space_is_full(const StoreSpace *space);
 /* Publishes wait for the cleaner or a checkpoint. In a full store that concerns delete markers. */
 bool store_space_delays(const StoreSpace *space);
-/* An index file was put off, and the next checkpoint would have room for its merge. */
-bool store_space_fits_merge(const StoreSpace *space);
+/* What checkpoints would free in index files and in their own files. */
+uint64_t store_space_stale_bytes(const StoreSpace *space);
 /* Publishes are refused, or wait. */
 bool store_space_is_low(const StoreSpace *space);
 /* is_small: as in journal_append. */
 bool store_space_admits(const StoreSpace *space, const Record *draft, bool is_small);
-/* What a round of cleaning may write beside publishers, and without the room for merges. */
+/* What a round of cleaning may write beside publishers, and without the room of the forecast. */
 uint64_t store_space_for_moves(const StoreSpace *space);

@@ -143,36 +143,49 @@ def put_long_keys(wire, count):
             assert "error" not in json.loads(wire.request(subject, b"v").data)
 
 
-def check_merge_without_room(context, more, log_values, later_keys):
-    with on_a_volume(context, f"{NO_LIMIT}checkpoint_bytes: 8MB\n{more}") as server, Wire(server.port) as wire:
-        create(wire, "keys", 16)
-        logs = create(wire, "logs", 200_000)
-        put_long_keys(wire, 14_000)
-        assert not logs.put(wire, range(log_values))
-        put_long_keys(wire, later_keys)
-        for key in itertools.count(log_values):
-            if logs.put(wire, [key]):
-                break
-        index_bytes = sum(map(os.path.getsize, glob.glob(f"{server.dir}/store/**/idx/*.run", recursive=True)))
-        assert index_bytes > shutil.disk_usage(f"{server.dir}/store").free
-        assert wire.api("STREAM.PURGE.KV_logs")["success"]
-        refill(server, wire, logs, 200)
-        assert wire.api("STREAM.INFO.KV_keys")["state"]["messages"] == 14_000 + later_keys
-        return server.log_text()
+def check_merge_without_room(context, more):
+    """The volume shrinks, since publishes leave the room for a merge."""
+    with on_a_volume(context, f"{NO_LIMIT}checkpoint_bytes: 8MB\n{more}") as server:
+        with Wire(server.port) as wire:
+            create(wire, "keys", 16)
+            logs = create(wire, "logs", 200_000)
+            put_long_keys(wire, 14_000)
+            fill(wire, logs)
+        server.stop()
+        index_bytes = max(map(os.path.getsize, index_files(server)))
+        assert shutil.disk_usage(f"{server.dir}/store").free > index_bytes
+        leave_free(server, 4 * MIB)
+        with Wire(server.start().port) as wire:
+            assert wire.api("STREAM.PURGE.KV_keys", {"keep": 8000})["success"]
+            assert wire.api("STREAM.PURGE.KV_logs")["success"]
+            refill(server, wire, logs, 200)
+            until(lambda: sum(map(size_or_zero, index_files(server))) < 10_000 * 1000, lambda: index_files(server))
+            assert wire.api("STREAM.INFO.KV_keys")["state"]["messages"] == 8000
+        assert "not written" not in server.log_text()
+
+
+def size_or_zero(path):
+    with contextlib.suppress(FileNotFoundError):
+        return os.path.getsize(path)
+    return 0
 
 
 @test()
 def a_merge_that_does_not_fit_is_put_off(context):
-    assert "not written" not in check_merge_without_room(context, "", 300, 9_000)
+    check_merge_without_room(context, "")
 
 
 @test()
 def a_level_with_one_index_file_does_without_a_merge_that_does_not_fit(context):
-    check_merge_without_room(context, "max_cluster_level: 9\n", 410, 500)
+    check_merge_without_room(context, "max_cluster_level: 9\n")
 
 
 def stop_and_leave_free(server, free):
     server.stop()
+    leave_free(server, free)
+
+
+def leave_free(server, free):
     store = f"{server.dir}/store"
     for spare in glob.glob(f"{store}/**/spare.*", recursive=True):
         os.remove(spare)

@@ -63,19 +63,16 @@ class LongKeys:
         before = self.state()["last_seq"]
         with self.wire() as wire:
             for _ in range(1000):
-                for at in range(499):
-                    wire.pub(f"s.{'old' if at % 5 < 3 else 'new'}.{os.urandom(200).hex()}", b"v")
+                subjects = (
+                    f"s.{'old' if at % 5 < 3 else 'new'}.{os.urandom(200).hex()}"
+                    for at in range(499)
+                )
+                wire.send("".join(f"PUB {subject} 1\r\nv\r\n" for subject in subjects))
                 answer = json.loads(wire.request(f"s.new.{os.urandom(200).hex()}", b"v").data)
                 if "error" in answer:
                     assert answer["error"]["err_code"] == OUT_OF_SPACE, answer
                     return self.state()["last_seq"] - before
         raise AssertionError("more is stored than the volume holds")
-
-    def fill_and_rest(self):
-        """As an operator finds the store: the index files have what was written."""
-        count = self.fill()
-        self.server.until_at_rest()
-        return count
 
     def purge(self, **request):
         with self.wire() as wire:
@@ -87,7 +84,7 @@ def a_purge_of_small_keys_on_a_full_volume_frees_their_index(context):
     server = context.server("max_file_store: 10GB\n")
     with contextlib.closing(server), volume(f"{server.dir}/store", 160 * MIB):
         stream = LongKeys(server.start())
-        count = stream.fill_and_rest()
+        count = stream.fill()
 
         def store():
             return server.get("/jsz")["hw_store"]
@@ -102,6 +99,7 @@ def a_purge_of_small_keys_on_a_full_volume_frees_their_index(context):
         stream.purge(seq=count * 6 // 10)
         until(lambda: 0 < store()["index_bytes"] < full["index_bytes"] / 2, store)
         server.until_at_rest()
+        assert "index file not written" not in server.log_text()
         assert stream.fill() > count * 4 // 10
         state = stream.state()
         assert state["num_subjects"] == state["last_seq"] - state["first_seq"] + 1
@@ -112,7 +110,7 @@ def publishers_that_keep_trying_leave_the_room_for_the_merge_after_a_purge(conte
     server = context.server("max_file_store: 10GB\n")
     with contextlib.closing(server), volume(f"{server.dir}/store", 160 * MIB):
         stream = LongKeys(server.start())
-        count = stream.fill_and_rest()
+        count = stream.fill()
 
         def is_refilled():
             stream.fill()
@@ -120,6 +118,7 @@ def publishers_that_keep_trying_leave_the_room_for_the_merge_after_a_purge(conte
 
         stream.purge(filter="s.old.>")
         until(is_refilled, lambda: server.get("/jsz")["hw_store"])
+        assert "not written" not in server.log_text()
 
 
 TESTS = (

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "jetstream_sim.h"
 #include "journal/raft/replica_private.h"
@@ -19,6 +20,7 @@ enum {
     RECORD_OVERHEAD = 60,
     SCHEDULES = 8,
     NOISE_BYTES = 2 * MIB,
+    TEXT_BYTES = 1024,
 };
 
 typedef struct Request {
@@ -80,18 +82,42 @@ static Slice value_of(unsigned key, uint64_t attempt) {
     return slice_from(client.noise, client.options.value_bytes(key));
 }
 
+/* The key and so many letters, which no index file can compress. Borrowed until the next call. */
+static const char *name_of(unsigned key, unsigned letters) {
+    static char text[TEXT_BYTES / 2];
+    size_t len = (size_t)snprintf(text, sizeof text, "%u", key);
+
+    ASSERT(len + letters < sizeof text);
+    for (uint64_t i = 0; i < letters; i++)
+        text[len++] = (char)('a' + hash_u64(i << 32 | key) % 26);
+    text[len] = 0;
+    return text;
+}
+
+static Slice headers_of_put(unsigned key) {
+    static char text[TEXT_BYTES];
+
+    if (!client.options.id_bytes)
+        return (Slice){0};
+    (void)snprintf(text, sizeof text, "NATS/1.0\r\nNats-Msg-Id: %s\r\n\r\n",
+                   name_of(key, client.options.id_bytes));
+    return slice_of_text(text);
+}
+
 static void send_write(Request *request) {
     static const Slice headers[] = {
         [WRITE_DELETE] = LIT("NATS/1.0\r\nKV-Operation: DEL\r\n\r\n"),
         [WRITE_PURGE] = LIT("NATS/1.0\r\nKV-Operation: PURGE\r\nNats-Rollup: sub\r\n\r\n")};
     const unsigned key = request->key;
-    char subject[32];
+    char subject[TEXT_BYTES];
 
     request->attempt = ++client.attempts * REQUESTS_MAX + (uint64_t)(request - client.requests);
     request->due_ms = world.now_ms + (world.count > 1 ? SILENCE_MS : PATIENCE_MS);
-    (void)snprintf(subject, sizeof subject, "$KV.S%u.%u", key % STREAMS, key);
+    (void)snprintf(subject, sizeof subject, "$KV.S%u.%s", key % STREAMS,
+                   name_of(key, client.options.key_bytes));
     if (choose_server())
-        send(client.via, subject, request->attempt, headers[request->kind],
+        send(client.via, subject, request->attempt,
+             request->kind == WRITE_PUT ? headers_of_put(key) : headers[request->kind],
              request->kind == WRITE_PUT ? value_of(key, client.attempts) : (Slice){0});
     else
         request->due_ms = world.now_ms + RETRY_MS;
@@ -163,8 +189,8 @@ static void step(void) {
 }
 
 void client_write(WriteKind kind, unsigned key) {
-    const uint64_t bytes =
-        RECORD_OVERHEAD + (kind == WRITE_PUT ? client.options.value_bytes(key) : 0);
+    const uint64_t bytes = RECORD_OVERHEAD + client.options.key_bytes + client.options.id_bytes +
+                           (kind == WRITE_PUT ? client.options.value_bytes(key) : 0);
     Request *request = &client.requests[key % REQUESTS_MAX];
 
     ASSERT(key < client.options.keys_max);
@@ -234,14 +260,19 @@ static void ask(const char *subject, Slice headers, const char *body, uint64_t d
     fail(subject, buf_slice(&client.answer));
 }
 
-static void create(unsigned stream, const char *more) {
-    char subject[64], body[256];
-    (void)snprintf(subject, sizeof subject, "$JS.API.STREAM.CREATE.KV_S%u", stream);
-    (void)snprintf(body, sizeof body,
-                   "{\"name\":\"KV_S%u\",\"subjects\":[\"$KV.S%u.>\"],\"num_replicas\":%u,"
-                   "\"max_msgs_per_subject\":1,\"allow_rollup_hdrs\":true,\"allow_direct\":true%s}",
-                   stream, stream, world.count, more);
+static void configure(const char *verb, unsigned stream, const char *more) {
+    char subject[64], body[TEXT_BYTES];
+    (void)snprintf(subject, sizeof subject, "$JS.API.STREAM.%s.KV_S%u", verb, stream);
+    (void)snprintf(
+        body, sizeof body,
+        "{\"name\":\"KV_S%u\",\"subjects\":[\"$KV.S%u.>\"],\"num_replicas\":%u,"
+        "\"max_msgs_per_subject\":1,\"allow_rollup_hdrs\":true,\"allow_direct\":true%s%s}",
+        stream, stream, world.count, client.options.config ? client.options.config : "", more);
     ask(subject, (Slice){0}, body, 0);
+}
+
+static void create(unsigned stream, const char *more) {
+    configure("CREATE", stream, more);
 }
 
 void client_begin(const ClientOptions *options) {
@@ -269,7 +300,7 @@ void client_schedule(void) {
     }
 }
 
-static void forget_before(unsigned stream, uint64_t seq) {
+void client_forget(unsigned stream, uint64_t seq) {
     for (unsigned key = stream; key < client.options.keys_max; key += STREAMS)
         if (!seq || client.seqs[key] < seq)
             client.seqs[key] = 0;
@@ -280,14 +311,27 @@ void client_purge_stream(unsigned stream, uint64_t seq) {
     (void)snprintf(subject, sizeof subject, "$JS.API.STREAM.PURGE.KV_S%u", stream);
     (void)snprintf(body, sizeof body, "{\"seq\":%" PRIu64 "}", seq);
     ask(subject, (Slice){0}, body, 0);
-    forget_before(stream, seq);
+    client_forget(stream, seq);
+}
+
+void client_limit_stream(unsigned stream, uint64_t seq) {
+    char limit[64];
+    unsigned count = 0;
+
+    client_drain();
+    for (unsigned key = stream; seq && key < client.options.keys_max; key += STREAMS)
+        count += client.seqs[key] >= seq;
+    (void)snprintf(limit, sizeof limit, ",\"max_msgs\":%u", count);
+    configure("UPDATE", stream, limit);
+    if (seq) /* a put that was sent twice may have a later sequence than the client knows */
+        client_forget(stream, seq + (world.count > 1 ? REQUESTS_MAX : 0));
 }
 
 void client_replace_stream(unsigned stream) {
     char subject[64];
     (void)snprintf(subject, sizeof subject, "$JS.API.STREAM.DELETE.KV_S%u", stream);
     ask(subject, (Slice){0}, "", JSStreamNotFoundErr);
-    forget_before(stream, 0);
+    client_forget(stream, 0);
     create(stream, "");
 }
 
@@ -306,11 +350,11 @@ static bool holds_value(unsigned key) {
 
 /* A new leader may not have applied all its entries yet. */
 static void check_key(unsigned key) {
-    char name[16], subject[64];
+    char name[16], subject[TEXT_BYTES];
 
     (void)snprintf(name, sizeof name, "KV_S%u", key % STREAMS);
-    (void)snprintf(subject, sizeof subject, "$JS.API.DIRECT.GET.%s.$KV.S%u.%u", name, key % STREAMS,
-                   key);
+    (void)snprintf(subject, sizeof subject, "$JS.API.DIRECT.GET.%s.$KV.S%u.%s", name, key % STREAMS,
+                   name_of(key, client.options.key_bytes));
     for (const uint64_t until_ms = world.now_ms + PATIENCE_MS; world.now_ms < until_ms;) {
         for (unsigned n = 0; n < world.count; n++)
             if (leads(n, name) && ask_once(n, subject, (Slice){0}, "") && holds_value(key))

@@ -10,6 +10,8 @@ typedef struct ClientOptions {
     uint64_t (*value_bytes)(unsigned key);
     uint64_t window_bytes; /* in flight; one request passes at any size */
     unsigned keys_max;
+    unsigned key_bytes, id_bytes; /* of noise in each key, and in a Nats-Msg-Id of each put */
+    const char *config;           /* more fields of the streams, each after a comma; may be NULL */
 } ClientOptions;
 
 /* Creates the streams. */
@@ -35,6 +37,11 @@ unsigned client_refusals(void);
 
 /* Removes the stream's values before that sequence; 0: all. */
 void client_purge_stream(unsigned stream, uint64_t seq);
+/* Updates its max_msgs, so that as many values stay as it has from that sequence on; 0: no limit.
+ */
+void client_limit_stream(unsigned stream, uint64_t seq);
+/* The stream's values before that sequence may be gone; 0: all. */
+void client_forget(unsigned stream, uint64_t seq);
 /* Deletes it, and creates it again. */
 void client_replace_stream(unsigned stream);
 /* Of its last acknowledged put. 0: it has no value. */

@@ -18,6 +18,8 @@ const SpaceMutant space_mutants[SPACE_MUTATIONS] = {
     [COUNT_ON_SILENT_FOLLOWER] = {"a leader counts on a silent follower's room", 39},
     [KEEP_HEADROOM] = {"waiting publishes never get the headroom", 34},
     [HOLD_FOR_SNAPSHOTS] = {"snapshot transfers never give way", 38},
+    [FORGET_MERGES] = {"no room is kept for index files", 1},
+    [FORGET_MARKERS] = {"no room is kept for checkpoints and markers", 11},
 };
 
 SpaceMutation space_mutation;

@@ -16,6 +16,8 @@ typedef enum SpaceMutation {
     COUNT_ON_SILENT_FOLLOWER,
     KEEP_HEADROOM,
     HOLD_FOR_SNAPSHOTS,
+    FORGET_MERGES,
+    FORGET_MARKERS,
     SPACE_MUTATIONS
 } SpaceMutation;
 

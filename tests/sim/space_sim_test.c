@@ -42,8 +42,10 @@ static struct {
     uint64_t volume_bytes, segment_bytes;
     uint64_t window_bytes; /* of the client */
     uint64_t value_min, value_max;
-    unsigned tiny_from, tiny_to; /* these keys have values of 8 bytes */
-    unsigned keys;               /* that were put so far */
+    unsigned tiny_from, tiny_to;  /* these keys have values of 8 bytes */
+    unsigned key_bytes, id_bytes; /* these three are as in ClientOptions */
+    const char *config;
+    unsigned keys; /* that were put so far */
 } plan;
 
 static uint64_t value_bytes(unsigned key) {
@@ -53,7 +55,7 @@ static uint64_t value_bytes(unsigned key) {
 }
 
 static uint64_t message_bytes(unsigned key) {
-    return value_bytes(key) + MESSAGE_OVERHEAD;
+    return value_bytes(key) + plan.key_bytes + plan.id_bytes + MESSAGE_OVERHEAD;
 }
 
 static uint64_t percent_of_volume(unsigned percent) {
@@ -99,8 +101,12 @@ static void choose_world(void) {
 
 static void begin(void) {
     world_begin();
-    client_begin(&(ClientOptions){
-        .value_bytes = value_bytes, .window_bytes = plan.window_bytes, .keys_max = KEYS_MAX});
+    client_begin(&(ClientOptions){.value_bytes = value_bytes,
+                                  .window_bytes = plan.window_bytes,
+                                  .keys_max = KEYS_MAX,
+                                  .key_bytes = plan.key_bytes,
+                                  .id_bytes = plan.id_bytes,
+                                  .config = plan.config});
 }
 
 static void begin_faults(void) {
@@ -514,6 +520,121 @@ static void cleaning_gains_nothing(void) {
     world.servers[0].volume_bytes = plan.volume_bytes;
 }
 
+/* ---- runs in which checkpoints and index files take much of the volume ---- */
+
+/* The heads and the parity of index files are not scaled, so the volume stands for 128 MiB. What
+ * is in flight is in no forecast yet, and may take four times its size. */
+static void choose_small_values(void) {
+    world.scale = 16;
+    plan.volume_bytes = 8 * MIB;
+    plan.segment_bytes = 256 * KIB;
+    world.segment_bytes = 2 * plan.segment_bytes;
+    world.checkpoint_bytes = (pick(3) ? 256 * MIB : 8 * MIB) / world.scale;
+    for (unsigned n = 0; n < world.count; n++)
+        world.servers[n].volume_bytes = plan.volume_bytes;
+    plan.value_min = plan.value_max = 8u << pick(4);
+    plan.window_bytes = plan.segment_bytes / 4;
+}
+
+static void check_that_all_was_written(void) {
+    if (world.unwritten)
+        seed_fail("a checkpoint or an index file finds no room; %s", server_describe(0));
+}
+
+static void maybe_restart(void) {
+    client_drain();
+    if (pick(3))
+        return;
+    const unsigned n = pick(world.count);
+    server_end(n, END_KILL);
+    server_start(n);
+}
+
+static void lower_limits(void) {
+    client_expect(REFUSAL_IS_REPEATED, "a full store lets its limits be lowered");
+    for (unsigned stream = 0; stream < STREAMS; stream++)
+        client_limit_stream(stream, middle_seq(stream));
+    for (unsigned stream = 0; stream < STREAMS; stream++)
+        client_limit_stream(stream, 0);
+}
+
+/* The removal comes at once, while many keys are in no index file yet. */
+static void fill_and_remove_half(void) {
+    begin();
+    put_until_refused();
+    const uint64_t stored = stored_bytes();
+    maybe_restart();
+    if (pick(3))
+        remove_half();
+    else
+        lower_limits();
+    maybe_restart();
+    client_expect(REFUSAL_IS_REPEATED, "writes resume after half of the data is removed");
+    put_new_keys(stored / (plan.id_bytes ? 16 : 4)); /* ids outlive their messages */
+    client_drain();
+    check_that_all_was_written();
+}
+
+static void long_keys_fill_the_volume(void) {
+    choose_small_values();
+    plan.key_bytes = 100u << pick(2);
+    fill_and_remove_half();
+}
+
+static void message_ids_fill_the_volume(void) {
+    choose_small_values();
+    plan.id_bytes = 100u << pick(2);
+    plan.config = ",\"duplicate_window\":3600000000000";
+    fill_and_remove_half();
+}
+
+/* Each key leaves a marker, which is larger than its value and lies in each checkpoint. */
+static void sessions_fill_the_volume(void) {
+    enum { SESSION_MS = 200 * 1000, MARKER_MS = 60 * 1000 };
+
+    choose_small_values();
+    plan.key_bytes = 30u << pick(3);
+    plan.config = ",\"max_age\":200000000000,\"allow_msg_ttl\":true,"
+                  "\"subject_delete_marker_ttl\":60000000000";
+    begin();
+    put_until_refused();
+    const uint64_t stored = stored_bytes();
+    world_run(SESSION_MS + MARKER_MS / 4);
+    maybe_restart();
+    client_expect(REFUSAL_IS_REPEATED, "writes resume when the markers are gone");
+    const bool is_purged = pick(2);
+    for (unsigned stream = 0; stream < STREAMS; stream++)
+        if (is_purged)
+            client_purge_stream(stream, 0);
+        else
+            client_forget(stream, 0);
+    world_run(is_purged ? 0 : MARKER_MS);
+    put_new_keys(stored / 2);
+    client_drain();
+    check_that_all_was_written();
+}
+
+/* Release 0.5.0 kept no room for a merge. The first purge is too small for one, and an index file
+ * without it would take the room that the purge frees. */
+static void an_old_store_has_no_room_for_a_merge(void) {
+    choose_small_values();
+    plan.key_bytes = 200u << pick(2);
+    begin_old_store(plan.segment_bytes);
+    put_new_keys(percent_of_volume(50));
+    client_drain();
+    world_checkpoint();
+    shrink_old_store(4 * plan.segment_bytes);
+    server_start(0);
+    const uint64_t stored = stored_bytes();
+    client_expect(REFUSAL_IS_REPEATED, "an old store lets data be removed, and writes resume");
+    for (uint64_t tenths = 3; tenths <= 7; tenths += 4) {
+        for (unsigned stream = 0; stream < STREAMS; stream++)
+            client_purge_stream(stream, middle_seq(stream) * tenths / 5);
+        world_run(pick(5000));
+    }
+    put_new_keys(stored / 5);
+}
+
 static uint64_t seed_now;
 
 /* A seed's remainder of SEEDS_OF_ALL_RUNS chooses its run, so that a search can keep to one. */
@@ -524,12 +645,19 @@ static void run(void) {
     static void (*const follower_runs[])(void) = {
         a_follower_fills_first, a_needed_follower_has_no_room,
         a_follower_fills_in_a_snapshot_transfer, a_follower_cannot_save_its_snapshot};
+    static void (*const counted_runs[])(void) = {
+        long_keys_fill_the_volume, sessions_fill_the_volume, message_ids_fill_the_volume,
+        an_old_store_has_no_room_for_a_merge};
     const uint64_t digit = seed_now % 10;
 
     world.count = digit < 8 ? 1 : 3;
     choose_world();
     if (digit == 9)
         follower_runs[seed_now / 10 % 4]();
+    else if (digit == 1)
+        counted_runs[seed_now / 10 % 4]();
+    else if (seed_now % SEEDS_OF_ALL_RUNS == 28)
+        counted_runs[seed_now / SEEDS_OF_ALL_RUNS % 2]();
     else if (seed_now % SEEDS_OF_ALL_RUNS == 24)
         schedules_reach_the_reserve();
     else if (seed_now % SEEDS_OF_ALL_RUNS == 34)

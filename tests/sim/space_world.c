@@ -19,6 +19,7 @@
 #include "rig/wrap.h"
 #include "space_client.h"
 #include "space_levels.h"
+#include "space_mutants.h"
 #include "store/format/block.h"
 #include "store/log/log_hold.h"
 #include "store/log/log_space.h"
@@ -48,6 +49,10 @@ WRAP(SpaceBudget, space_budget, const SpaceFacts *facts) {
         SpaceFacts facts;
         uint64_t bytes[sizeof(SpaceFacts) / sizeof(uint64_t)];
     } large = {*facts};
+    if (space_mutation == FORGET_MERGES)
+        large.facts.unsaved_bytes = large.facts.merge_bytes = 0;
+    if (space_mutation == FORGET_MARKERS)
+        large.facts.state_bytes = large.facts.marker_bytes = 0;
     for (size_t i = 0; i < sizeof large / sizeof(uint64_t); i++)
         if (large.bytes[i] < INT64_MAX / world.scale)
             large.bytes[i] *= world.scale;
@@ -393,6 +398,7 @@ void world_checkpoint(void) {
 
 static void on_log_line(LogLevel level, const char *event, const char *facts) {
     seed_tell("    n%u | %s %s\n", machine_entered(), event, facts);
+    world.unwritten += strstr(event, "not written") != NULL;
 }
 
 void world_begin(void) {

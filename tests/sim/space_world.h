@@ -34,7 +34,8 @@ typedef struct SpaceWorld {
     unsigned count;
     uint64_t scale;
     uint64_t now_ms;
-    unsigned ends; /* of servers, so far */
+    unsigned ends;      /* of servers, so far */
+    unsigned unwritten; /* checkpoints and index files that have failed, so far */
     /* A server reads these when it starts. */
     uint64_t segment_bytes, checkpoint_bytes, blob_bytes_min, sync_interval_ns;
     bool is_cleaned, is_encrypted;

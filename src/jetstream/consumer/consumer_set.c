@@ -69,6 +69,13 @@ size_t consumer_set_count(const ConsumerSet *set) {
     return set->all.len;
 }
 
+uint64_t consumer_set_count_pending_acks(const ConsumerSet *set) {
+    uint64_t count = 0;
+    for (size_t i = 0; i < set->all.len; i++)
+        count += consumer_pending_count(set->all.at[i]);
+    return count;
+}
+
 size_t consumer_set_visible_count(const ConsumerSet *set) {
     return set->all.len - set->direct_count;
 }

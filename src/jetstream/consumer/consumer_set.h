@@ -17,6 +17,8 @@ void consumer_set_free(ConsumerSet *set);
  * and watchers are told. */
 void consumer_sets_finish_ending(JetStream *js);
 size_t consumer_set_count(const ConsumerSet *set);
+/* O(consumers). */
+uint64_t consumer_set_count_pending_acks(const ConsumerSet *set);
 /* The set has more consumers than the stream or the account allows. O(consumers). */
 bool consumer_set_exceeds_limit(const ConsumerSet *set);
 /* Not counting direct (internal) ones. */

@@ -18,6 +18,7 @@
 #include "jetstream/source/mirror_direct.h"
 #include "jetstream/source/source.h"
 #include "jetstream/stream/batch/txn_state.h"
+#include "jetstream/stream/forecast/stream_forecast.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/loss/stream_outcome.h"
 #include "jetstream/stream/object/object_closing.h"
@@ -106,6 +107,7 @@ Stream *stream_new(JetStream *js, Account *account, uint32_t group, StreamConfig
     stream->usage->streams++;
     usage_count_stream(stream, 1);
     journal_add_group(js->journal, &stream->group);
+    stream_forecast_init(stream);
     map64_put(&js->streams, group, stream);
     if (is_replicated)
         stream_replicate(stream);
@@ -397,6 +399,7 @@ void stream_free(Stream *stream) {
     if (!stream->group.is_retired)
         roster_drop(stream->js, stream->group.id);
     journal_remove_group(stream->js->journal, &stream->group);
+    stream_forecast_done(stream);
     if (!stream->group.is_retired)
         map64_remove(&stream->js->streams, stream->group.id);
     stream_assignment_free(stream);

@@ -18,6 +18,7 @@
 #include "jetstream/stream/entry_blocks.h"
 #include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/expired.h"
+#include "jetstream/stream/forecast/stream_forecast.h"
 #include "jetstream/stream/handoff.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/loss/index_rebuild.h"
@@ -346,6 +347,7 @@ static void on_apply(JournalGroup *group, const Record *record, LogPosition plac
     Stream *stream = (Stream *)group;
     const Entry entry = {.record = record, .place = place, .owner = owner, .context = context};
 
+    stream_forecast_outdate(stream);
     if (record_is_note(record)) {
         apply_note(stream, &entry);
         return;

@@ -4,6 +4,7 @@
 # replica/: Snapshots and repairs of a replica's messages.
 # batch/: Atomic and fast batches, and transactions in a cluster.
 # counter/: Counters.
+# forecast/: What the coming checkpoints and index files of a stream will take.
 # loss/: Replay after the disk has lost entries, and the rebuild of lost index files.
 # purge/: Finding and removing the messages of a purge or a large rollup.
 # schedule/: Scheduled messages.
@@ -67,6 +68,7 @@ jetstream_sources += files(
   'counter/counters.c',
   'counter/counters_batch.c',
   'counter/counters_publish.c',
+  'forecast/stream_forecast.c',
   'loss/index_rebuild.c',
   'loss/stream_lost.c',
   'loss/stream_outcome.c',

@@ -25,6 +25,8 @@ enum {
     TAKE_BACK_STEP = 8,              /* buckets of subjects */
     CONSUMERS_MANY = 128,            /* more are not saved in one turn */
     FULL_FILE_FACTOR = 1024, /* a full index file has the messages of about eight checkpoints */
+    MERGE_BYTES_PER_FREED = 6,
+    ROOM_PER_FREED = 16,
 };
 
 static void run_slice(Task *task);
@@ -134,21 +136,10 @@ static uint64_t first_to_replace(const Stream *stream) {
     return failing ? failing : UINT64_MAX;
 }
 
-/* No file can be written without a merge, and that has not fitted. The changes then stay in the
- * checkpoint, which frees the room. A failed checkpoint's file would have to be merged too. */
-static bool awaits_room(const Stream *stream, uint64_t generation) {
-    const uint64_t merge_bytes = stream->group.merge_bytes;
-
-    if (merge_bytes && index_stack_has_file(stream->index->base->stack, generation))
-        return true;
-    return merge_bytes > journal_index_room(stream->js->journal).bytes &&
-           first_to_replace(stream) != UINT64_MAX;
-}
-
-/* After a large removal the merge frees much, so it must come before publishes take its room. */
-static bool has_room_for_merge(const Stream *stream) {
-    return stream->group.merge_bytes &&
-           stream->group.merge_bytes <= journal_index_room(stream->js->journal).bytes;
+/* A merge of all files would free much, compared with what it writes and with the room. */
+static bool is_merge_due(const Forecast *forecast, uint64_t room) {
+    return forecast->stale > forecast->merge / MERGE_BYTES_PER_FREED &&
+           forecast->stale > room / ROOM_PER_FREED;
 }
 
 bool stream_build_has_many_changes(const Stream *stream, uint64_t cut) {
@@ -162,21 +153,18 @@ bool stream_build_has_many_changes(const Stream *stream, uint64_t cut) {
     return changed > journal_heap_changes_max(stream->js->journal, base != NULL);
 }
 
-/* Whether a checkpoint can do without the file, and the changes stay in memory. */
-static bool may_wait_for_merge(const Stream *stream) {
-    return stream->index->base && !stream->group.wants_index_file &&
-           first_to_replace(stream) == UINT64_MAX &&
-           journal_memory_state(stream->js->journal) == MEMORY_AMPLE;
-}
-
-static bool needs_index_file(const Stream *stream, uint64_t generation, uint64_t cut) {
+static bool needs_index_file(const Stream *stream, uint64_t cut) {
     const MsgBase *base = stream->index->base;
-    if (base ? awaits_room(stream, generation) : cut <= msg_index_base_end(stream->index))
+    if (!base && cut <= msg_index_base_end(stream->index))
         return false;
     if (stream->group.wants_index_file || (base && index_stack_failing(base->stack)))
         return true;
-    if (base && has_room_for_merge(stream))
-        return true;
+    if (base) {
+        const Forecast forecast = stream_forecast(stream);
+        const uint64_t room = journal_index_room(stream->js->journal).bytes;
+        if (is_merge_due(&forecast, room) && forecast.merge <= room)
+            return true;
+    }
     if (base && base->stack->len > 1 && !jetstream_has_level(stream->js, INDEX_STACK_LEVEL))
         return true; /* a single server's level was pinned: an earlier release needs one file */
     return stream_build_has_many_changes(stream, cut);
@@ -241,9 +229,7 @@ static void begin_index_file(StreamBuild *build, uint64_t cut) {
 bool stream_build_begin(Stream *stream, GroupFreeze *freeze, const StateSaver *saver) {
     StreamParts *parts = stream->parts;
     uint64_t cut = (stream->state.last_seq + 1) / MSG_PAGE_SLOTS * MSG_PAGE_SLOTS;
-    bool wants_index_file = !stream->unseen && needs_index_file(stream, freeze->generation, cut);
-    if (!stream->index->base)
-        stream->group.merge_bytes = 0;
+    bool wants_index_file = !stream->unseen && needs_index_file(stream, cut);
     if (parts->build ||
         (!wants_index_file && consumer_set_count(stream->consumers) <= CONSUMERS_MANY))
         return false;
@@ -261,7 +247,9 @@ bool stream_build_begin(Stream *stream, GroupFreeze *freeze, const StateSaver *s
                     "account=%.*s stream=%.*s "
                     "next=\"no data is lost; check the disk\"",
                     SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)));
-    build->may_wait = may_wait_for_merge(stream);
+    const Forecast forecast = stream_forecast(stream);
+    build->is_merge_due = is_merge_due(&forecast, journal_index_room(stream->js->journal).bytes);
+    build->was_wanted = stream->group.wants_index_file;
     stream->group.wants_index_file = false;
     begin_index_file(build, cut);
     return true;
@@ -292,8 +280,7 @@ static void on_written(Worker *here, OffloadJob *job) {
         stream_build_unref(build, here, NULL);
         return;
     }
-    stream->group.merge_bytes = build->is_void ? 0 : build->merge_bytes;
-    build->freeze->owed_bytes = build->is_void ? 0 : build->owed_bytes;
+    stream->group.wants_index_file |= build->was_wanted && build->status == ERR_AGAIN;
     if (build->status == OK) {
         stream_state_add_layout(&build->freeze->state, build->next->stack);
     } else if (build->status != ERR_AGAIN) {
@@ -446,6 +433,7 @@ static void switch_to_new_file(StreamBuild *build) {
     parts->objects = NULL;
     if (build->merge_from <= parts->damaged_index_file)
         parts->damaged_index_file = 0;
+    stream_forecast_note_index_file(stream);
 }
 
 static size_t count_uncarried(const StreamBuild *build) {
@@ -489,6 +477,7 @@ static void end_taking_back(Stream *stream) {
         msg_base_settle(stream->index->base);
     msg_index_take_back(stream->index);
     subject_index_let_go(&stream->subjects);
+    stream_forecast_outdate(stream);
     mem_free(stream->parts->objects);
     stream->parts->objects = NULL;
 }
@@ -508,8 +497,9 @@ static void take_back(StreamBuild *build) {
 /* ---- all in one step ---- */
 
 void stream_build_now(Stream *stream, uint64_t generation, uint64_t cut) {
-    AtomicCount claimed = {0};
-    StreamBuild build = {.stream = stream, .room = {.bytes = UINT64_MAX, .claimed = &claimed}};
+    AtomicCount unused = {0};
+    StreamBuild build = {.stream = stream,
+                         .room = {.bytes = UINT64_MAX, .claimed = &unused, .replaced = &unused}};
 
     plan_index_file(&build, generation, cut);
     build.merge_from = UINT64_MAX; /* a checkpoint makes one file of them if its level needs that */

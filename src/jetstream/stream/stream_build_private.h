@@ -19,9 +19,9 @@ struct StreamBuild {
     Status status;
     Task task;
     IndexFolder folder;
-    uint64_t generation, merge_from, full_count, merge_bytes, memory_bytes; /* as in IndexInput */
-    uint64_t owed_bytes;                                                    /* likewise */
-    bool may_wait;           /* for the room of a merge */
+    uint64_t generation, merge_from, full_count, memory_bytes; /* as in IndexInput */
+    bool is_merge_due;                                         /* likewise */
+    bool was_wanted; /* JournalGroup.wants_index_file, which a file that waits for room restores */
     struct DiskShare *share; /* NULL: it is not written on an offload thread */
     const struct AtomicCount *is_hurried;
     const Cipher *cipher;

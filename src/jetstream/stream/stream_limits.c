@@ -17,6 +17,7 @@
 void stream_count_live(Stream *stream, Slice subject, uint32_t slot_size, int sign) {
     uint64_t bytes =
         slot_size & MSG_UNSEEN ? 0 : stream_accounted_bytes(stream, subject.len, slot_size);
+    stream_forecast_outdate(stream);
     if (sign > 0) {
         stream->state.messages++;
         stream->usage->messages++;
@@ -118,6 +119,7 @@ void stream_set_totals(Stream *stream, uint64_t messages, uint64_t bytes) {
     usage_count(stream, (int64_t)(bytes - stream->state.bytes));
     stream->state.messages = messages;
     stream->state.bytes = bytes;
+    stream_forecast_outdate(stream);
 }
 
 void stream_update_first(Stream *stream) {

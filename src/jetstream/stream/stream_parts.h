@@ -11,6 +11,7 @@
 #include "jetstream/message/retained.h"
 #include "jetstream/stream/clock_step.h"
 #include "jetstream/stream/counter/counters.h"
+#include "jetstream/stream/forecast/stream_forecast.h"
 #include "jetstream/stream/loss/stream_outcome.h"
 #include "jetstream/stream/object/piece_sweep.h"
 #include "jetstream/stream/object/upload.h"
@@ -154,6 +155,7 @@ struct StreamParts {
     struct PurgeMemo *purge_memo;    /* NULL: none */
 
     /* Checkpoints. */
+    StreamForecast forecast;
     uint64_t heap_count;         /* live messages that are kept in memory */
     uint64_t damaged_index_file; /* the oldest one that the scrubber has found; 0 = none */
     StreamBuild *build;          /* NULL: none under way */

@@ -9,7 +9,6 @@
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/update_race.h"
 #include "journal/store_memory.h"
-#include "journal/store_space.h"
 #include "proto/subject.h"
 
 void stream_remember_msg_id(Stream *stream, const PubHeaders *ask, uint64_t seq, int64_t time_ns) {
@@ -56,7 +55,8 @@ static void count_unsaved(Stream *stream, uint64_t subjects_before, Slice subjec
         return;
     const bool is_new = stream->subjects.entry_count > subjects_before;
     journal_count_stored(journal, 1);
-    journal_count_index(journal, is_new ? subject.len : 0);
+    if (is_new)
+        stream_forecast_note_subject(stream, subject.len);
     if (is_new && subjects_before < journal_inline_max(journal))
         journal_count_state(journal, subject.len);
 }

@@ -68,13 +68,18 @@ void cleaner_note_reclaimed(Cleaner *cleaner, const GroupMove *move) {
 static void grant_checkpoints(Cleaner *cleaner, const Look *seen, bool is_low) {
     const JournalStore *store = cleaner->store;
     Reclaim *reclaim = &cleaner->reclaim;
-    const uint64_t waste = minus_or_zero(seen->used, seen->live);
+    const uint64_t notable = store_space_budget(store->space).step / 4;
+    const uint64_t stale = store_space_stale_bytes(store->space);
+    const uint64_t waste = minus_or_zero(seen->used, seen->live) + stale;
+    const uint64_t free_bytes = minus_or_zero(log_capacity(store->log), log_file_bytes(store->log));
+    const bool may_merge = stale > notable && free_bytes > reclaim->free_bytes + notable;
     const bool is_full = store_space_is_full(store->space);
 
     if ((is_low && !reclaim->was_low) || (is_full && !reclaim->was_full) ||
-        waste > reclaim->waste + store_space_budget(store->space).step / 4) {
+        waste > reclaim->waste + notable || may_merge) {
         reclaim->checkpoints = CLEAN_CHECKPOINTS;
         reclaim->waste = waste;
+        reclaim->free_bytes = free_bytes;
     }
     /* One gets a loan, which may end the log's contention. decide() goes on, more slowly. */
     if (checkpointer_failures(store->checkpointer) > 1 && reclaim->checkpoints > 1)
@@ -116,6 +121,7 @@ static void begin_reclaiming(Cleaner *cleaner, const Look *seen, bool is_low) {
     else if (!is_low || coming)
         return;
     const LogSegment sum = sum_of_order(cleaner);
+    ASSERT(cleaner->order.count <= 1 || unreserved > 0);
     reclaim->bytes = sum.bytes;
     reclaim->live = sum.live;
     reclaim->head = log_head(store->log);
@@ -166,6 +172,8 @@ bool cleaner_make_room(Cleaner *cleaner, bool is_low) {
         log_is_failed(cleaner->store->log) ||
         checkpointer_is_disabled(cleaner->store->checkpointer))
         return false;
+    if (log_awaits_measure(cleaner->store->log))
+        return true; /* the last checkpoint may have freed or taken room */
     Checkpointer *checkpointer = cleaner->store->checkpointer;
     Reclaim *reclaim = &cleaner->reclaim;
     const uint64_t now_ns = clock_mono_ns();

@@ -1,14 +1,8 @@
-/* Cleaner: decides when to reclaim segments of the log, and which.
+/* Cleaner: decides when to reclaim segments of the log, and which (cleaner_private.h).
  *
  * What is live in a segment is appended again, by its groups; two checkpoints later nothing live is
- * in the segment, and it is recycled as any other. While clients write, only segments are cleaned
- * of which less than half is live: after each checkpoint, or round after round in a log that needs
- * space (log_space.h). When they do not, checkpoints are made until what is dead is given up, then
- * the emptiest segments are cleaned until the log is little larger than what is live in it; at last
- * the log goes on in a smaller segment. When much of the store is removed, checkpoints follow at
- * once, and spare segments go without the usual wait. On a tight volume, rounds and checkpoints run
- * side by side without pauses (clean_room.c). Otherwise erasures go first (clean_erase.c).
- * Replicas deduplicate their payloads in rounds of the same kind (share.h). */
+ * in the segment, and it is recycled as any other. Replicas deduplicate their payloads in rounds of
+ * the same kind (share.h). */
 
 #include "base/arith.h"
 #include "base/log.h"
@@ -270,6 +264,7 @@ static void on_round_done(void *cookie, const GroupMove *move) {
     Cleaner *cleaner = cookie;
     const Log *log = cleaner->store->log;
     LogSegment segment;
+    ASSERT(cleaner->round);
     cleaner->round = NULL;
     forget_gone(cleaner);
     if (cleaner->order.uses_reserve && !cleaner->is_shortening)
@@ -297,6 +292,7 @@ static void on_round_done(void *cookie, const GroupMove *move) {
 
 bool cleaner_begin_round(Cleaner *cleaner) {
     const CleanOrder *order = &cleaner->order;
+    ASSERT(!cleaner->round);
     if (order->kind == MOVE_OUT && order->count == 0 && !order->ends_snapshots)
         return false;
     cleaner->round = clean_round_begin(cleaner->store, &cleaner->order, on_round_done, cleaner);
@@ -514,8 +510,6 @@ static bool decide(Cleaner *cleaner) {
             take_next_step(cleaner);
         return true;
     }
-    if (store_space_fits_merge(cleaner->store->space))
-        return ask_for_checkpoint(cleaner);
     if (store_space_is_low(cleaner->store->space)) /* the last checkpoints may have failed */
         return (cleaner_awaits_checkpoints(cleaner, &seen, true) && ask_for_checkpoint(cleaner)) ||
                (cleaner->idle_looks >= CLEAN_IDLE_LOOKS && trim(cleaner));

@@ -1,4 +1,33 @@
-/* What cleaner.c and clean_room.c share. All of it runs on all[0]. */
+/* What cleaner.c and clean_room.c share. All of it runs on all[0].
+ *
+ * A round has each group append again what it has live in some segments. One runs at a time. It
+ * takes the emptiest segments before the floor, and three callers start it:
+ *
+ * - The cleaner's timer, once a second (decide). An erasure or a corrupt block comes first, however
+ *   much is live (clean_erase.c). After each checkpoint it takes segments below CLEAN_LIVE_PERCENT,
+ *   or below CLEAN_LIVE_PERCENT_THOROUGH in a log beyond its size goal. Then it packs and shares.
+ *   When clients have been idle for some looks, it asks for checkpoints while these free much, and
+ *   cleans below CLEAN_LIVE_PERCENT_THOROUGH until the log is little larger than its live bytes.
+ *   Later it gives up spares and a large head; after a large removal, or a start that finds much
+ *   dead, without the usual wait. While publishes wait or are refused it starts no round.
+ * - The end of a round in a log that needs space (take_next_step). Each such round frees what is
+ *   written between two checkpoints.
+ * - StoreSpace, while room is tight (cleaner_make_room). It takes segments below
+ *   CLEAN_LIVE_PERCENT_THOROUGH, or below CLEAN_LIVE_PERCENT_MAX while publishes wait. A round of
+ *   several segments leaves the level `move` and the forecast. One that needs more room has one
+ *   segment, and begins only while publishes wait and no checkpoint is about to free room. If
+ *   nothing can be cleaned, snapshot transfers are ended, and at last a segment that does not fit
+ *   into two thirds of the room is cleaned from its end (clean_shorten.h).
+ *
+ * A round ends when all groups have moved. It is cut short when it has written its bytes_max, or
+ * when the room falls below `move`; below `last` if it uses the reserve. In a contended log a round
+ * has at most half a segment, out of segments below CLEAN_LIVE_PERCENT. A larger one is cut short,
+ * and no segment is cleaned from its end.
+ *
+ * Cleaning stops when it gains nothing. A segment that keeps records, or that a round without gain
+ * has written, is not chosen again until its live bytes change. A tight store gets
+ * CLEAN_CHECKPOINTS checkpoints for each new reason: a round has ended, publishes have begun to
+ * wait or to be refused, more has become dead or stale, or a merge has got more free space. */
 #pragma once
 
 #include "journal/journal_private.h"
@@ -22,6 +51,7 @@ typedef struct Tried { /* segments that were cleaned and still hold something */
 typedef struct Reclaim {
     unsigned checkpoints;   /* that may still give something up */
     uint64_t waste;         /* the least since they were granted */
+    uint64_t free_bytes;    /* of the volume, when they were granted */
     uint64_t active_ns;     /* when the last of them was asked for */
     uint64_t retry_ns;      /* no round before: the last one was cut short without effect */
     uint64_t bytes, live;   /* of the segments of the round */

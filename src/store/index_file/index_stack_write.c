@@ -5,17 +5,15 @@
 #include "base/mem.h"
 #include "io/atomic_count.h"
 #include "io/disk.h"
-#include "store/format/path.h"
 #include "store/index_file/index_file_merge.h"
+#include "store/index_file/index_file_private.h"
 #include "store/index_file/index_positions.h"
 #include "store/index_file/index_try.h"
 
 /* An edit or a move is written with each checkpoint and kept on the heap, a removal is one bit. */
 enum { PATCH_WEIGHT = 32 };
-/* Of the room: what entries for removed subjects may take while a merge waits for it. */
-enum { LOSS_SHARE = 4 };
-/* Of those entries: what the new messages may take meanwhile, which each checkpoint repeats. */
-enum { NEW_SHARE = 8 };
+/* A checkpoint is written while two are on the disk. */
+enum { CHECKPOINT_COPIES = 3 };
 /* The memory of a merge, about: for each name of the input; for each subject in the new hash; for
  * each entry of the merged files; for all that a subject takes if there is only one pass. */
 enum { NAME_MEMORY = 64, HASH_MEMORY = 8, ENTRY_MEMORY = 4, ONE_PASS_MEMORY = 24 };
@@ -98,24 +96,51 @@ static uint64_t estimate_new(const IndexInput *in, uint64_t weight) {
     return bytes;
 }
 
-/* What the remaining messages of a file add to a merge, with a quarter for wider columns and the
- * positions file. Texts hardly grow. */
-static uint64_t estimate_level(const IndexInput *in, size_t level, uint64_t removed) {
-    CLEANUP(path_free) char *path = index_folder_path(in->folder, in->base->layout.files.at[level]);
-    const IndexFile *file = in->base->levels[level].file;
+static uint64_t share_of(uint64_t bytes, uint64_t part, uint64_t whole) {
+    return whole ? (uint64_t)((double)bytes * (double)part / (double)whole) : 0;
+}
+
+/* What a file's entries take in a merge, with a quarter for wider columns and the positions file.
+ * Texts hardly grow. */
+static uint64_t widened_bytes(const IndexFile *file) {
+    const uint64_t bytes = file->head.file_bytes;
+    return bytes + bytes / 16 + minus_or_zero(bytes, index_file_text_bytes(file)) / 16 * 3;
+}
+
+/* What the remaining messages of a file add to a merge. */
+static uint64_t estimate_level(const IndexFile *file, uint64_t removed) {
     const uint64_t messages = index_file_message_count(file);
-    uint64_t bytes;
-    if (!messages || path_file_bytes(path, &bytes) != OK)
-        bytes = messages * 2 * INDEX_ENTRY_BYTES;
-    bytes += bytes / 16 + minus_or_zero(bytes, index_file_text_bytes(file)) / 16 * 3;
-    return messages ? (bytes / messages + 1) * (messages - removed) : 0;
+    return share_of(widened_bytes(file), messages - removed, messages);
 }
 
 /* Of these bytes, what the file's entries for subjects of older files take. */
 static uint64_t estimate_replacements(const IndexFile *file, uint64_t bytes) {
     const uint64_t messages = index_file_message_count(file),
                    subjects = index_file_subject_count(file);
-    return subjects > messages ? bytes / (subjects + messages) * (subjects - messages) : 0;
+    return share_of(bytes, minus_or_zero(subjects, messages), subjects);
+}
+
+/* Removed messages are taken to be spread evenly over the files. */
+IndexEstimate index_stack_estimate(const IndexStack *stack, uint64_t removed) {
+    uint64_t bytes = 0, replacements = 0, messages = 0, texts = 0;
+
+    for (size_t l = 0; l < stack->len; l++) {
+        const IndexFile *file = stack->levels[l].file;
+        const uint64_t own = widened_bytes(file);
+        bytes += own;
+        replacements += l ? estimate_replacements(file, own) : 0;
+        messages += index_file_message_count(file);
+        texts += index_file_text_bytes(file);
+    }
+    const uint64_t subjects = stack->ordinal_count;
+    const uint64_t subject_bytes = subjects ? texts / subjects : 0;
+    const uint64_t losses =
+        (removed < subjects ? removed : subjects) * (subject_bytes + INDEX_ENTRY_BYTES);
+    const uint64_t merged =
+        share_of(bytes - replacements, stack->message_count - removed, messages);
+    return (IndexEstimate){.merge_bytes = merged,
+                           .stale_bytes = minus_or_zero(bytes, merged) + losses,
+                           .subject_bytes = subject_bytes};
 }
 
 /* If the file stays, the new one has an entry for each of its subjects that has lost messages. */
@@ -171,12 +196,10 @@ static bool is_full(const IndexInput *in, const IndexFile *file) {
 }
 
 typedef struct Choice {
-    size_t kept;             /* so many files stay */
-    uint64_t claimed_bytes;  /* of the new file, if it fits and has more than the new messages */
-    uint64_t loss_bytes;     /* estimate_losses of the files that stay */
-    uint64_t new_bytes;      /* estimate_new */
-    uint64_t unmerged_bytes; /* of the new file if all others stay */
-    uint64_t unfit_bytes;    /* of a merge that is due and does not fit, or 0 */
+    size_t kept;          /* so many files stay */
+    uint64_t bytes;       /* of the new file */
+    uint64_t new_bytes;   /* of these, what is for new messages */
+    uint64_t whole_bytes; /* of a file that would replace all */
 } Choice;
 
 /* A file weighs as much as it has messages and subjects. It is merged, with all later ones, when
@@ -187,14 +210,13 @@ static Choice choose(const IndexInput *in, const IndexPatch *patch, uint64_t roo
     const IndexStack *base = in->base;
     const uint64_t merge_from = in->merge_from < in->generation ? in->merge_from : in->generation;
     uint64_t later = weigh_new(in), all_changed = 0, losses[INDEX_FILES_MAX + 1] = {0};
-    uint64_t merged_bytes = estimate_new(in, later), replacements = 0;
+    const uint64_t new_bytes = estimate_new(in, later);
+    uint64_t merged_bytes = new_bytes, replacements = 0;
 
     for (size_t l = 0; l < base->len; l++) /* of the files before each */
         losses[l + 1] = losses[l] + estimate_losses(in, l);
-    Choice choice = {.kept = base->len < INDEX_FILES_MAX ? base->len : INDEX_FILES_MAX - 1,
-                     .claimed_bytes = losses[base->len] <= room ? losses[base->len] : 0,
-                     .new_bytes = merged_bytes,
-                     .unmerged_bytes = merged_bytes + losses[base->len]};
+    Choice choice = {
+        .kept = base->len, .bytes = new_bytes + losses[base->len], .new_bytes = new_bytes};
     for (size_t l = base->len; l-- > 0;) {
         const IndexFile *file = base->levels[l].file;
         const IndexPatch part = part_of(base, patch, l);
@@ -203,53 +225,55 @@ static Choice choose(const IndexInput *in, const IndexPatch *patch, uint64_t roo
         const uint64_t changed = removed + PATCH_WEIGHT * (part.edits.len + part.moves.len);
 
         all_changed += changed;
-        const bool is_due = (is_full(in, file) ? all_changed >= later + weight - removed
-                                               : later + changed >= weight) &&
+        const bool is_outweighed =
+            is_full(in, file) ? all_changed >= later + weight - removed : later + changed >= weight;
+        const bool is_due = (is_outweighed || (l == 0 && in->is_merge_due)) &&
                             estimate_memory(base, l) <= memory_for_merge(in);
-        const bool is_forced = base->layout.files.at[l] >= merge_from;
-        const uint64_t own = estimate_level(in, l, removed);
+        const bool is_forced = base->layout.files.at[l] >= merge_from || l + 1 == INDEX_FILES_MAX;
+        const uint64_t own = estimate_level(file, removed);
         merged_bytes += own;
         if (l == 0) /* a merge of all files has each subject once, or not at all */
             merged_bytes -= replacements;
         replacements += estimate_replacements(file, own);
         const uint64_t bytes = merged_bytes + losses[l];
-        if (is_forced || (is_due && bytes <= room))
+        if (is_forced || (is_due && bytes <= room)) {
             choice.kept = l;
-        if ((is_forced || is_due) && bytes > room) {
-            choice.unfit_bytes = bytes;
-        } else if (choice.kept == l && bytes <= room) {
-            choice.unfit_bytes = 0; /* a merge of fewer files may have needed more */
-            choice.claimed_bytes = bytes;
+            choice.bytes = bytes;
         }
         later += weight - removed;
     }
-    choice.loss_bytes = losses[choice.kept];
+    choice.whole_bytes = merged_bytes;
     return choice;
 }
 
-/* Entries for removed subjects would be most of the file, and take much of the room that a merge
- * lacks, which would drop them. In a checkpoint a removal takes a byte. */
-static bool is_better_to_wait(const IndexInput *in, const Choice *choice, uint64_t room) {
-    const uint64_t loss = choice->loss_bytes, added = choice->new_bytes;
-    return choice->unfit_bytes && loss > room / LOSS_SHARE &&
-           added < (loss + added > in->room->bytes_max ? loss : loss / NEW_SHARE);
+/* A file that does not fit waits, unless it is mostly new messages. So does one that would take
+ * room from a merge that is due and does not fit. In a checkpoint a removal takes a byte. */
+static bool must_wait(const IndexInput *in, const Choice *choice, uint64_t room) {
+    const bool is_merge = choice->kept < in->base->len;
+    const uint64_t needed = in->is_merge_due && !is_merge ? choice->whole_bytes : choice->bytes;
+
+    return needed > room && (is_merge || choice->bytes > CHECKPOINT_COPIES * choice->new_bytes);
+}
+
+static void claim(const IndexInput *in, const Choice *choice) {
+    const bool is_merge = choice->kept < in->base->len;
+
+    (void)atomic_count_add(in->room->claimed, choice->bytes - (is_merge ? 0 : choice->new_bytes));
+    for (size_t l = choice->kept; l < in->base->len; l++)
+        (void)atomic_count_add(in->room->replaced, in->base->levels[l].file->head.file_bytes);
 }
 
 static Status plan(const IndexInput *in, IndexLayout *layout, size_t *out_kept) {
     IndexPatch whole = make_patch(in);
     const uint64_t room = room_for_merge(in);
     const Choice choice = choose(in, &whole, room);
-    const bool waits = in->out_owed_bytes && is_better_to_wait(in, &choice, room);
+    const bool waits = must_wait(in, &choice, room);
 
-    if (in->out_merge_bytes)
-        *in->out_merge_bytes = choice.unfit_bytes;
-    if (waits) {
-        *in->out_owed_bytes = least_nonzero(choice.unfit_bytes, choice.unmerged_bytes);
-    } else {
+    if (!waits) {
         const IndexPatch part = index_patch_range(
             &whole, 0, index_stack_end(in->base, choice.kept) / INDEX_FILE_PAGE_SLOTS);
         if (in->room)
-            (void)atomic_count_add(in->room->claimed, choice.claimed_bytes);
+            claim(in, &choice);
         layout->files = in->base->layout.files;
         layout->patch = index_patch_join(&part, &(IndexPatch){0});
         *out_kept = choice.kept;

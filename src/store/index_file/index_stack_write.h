@@ -16,12 +16,21 @@ typedef struct IndexFileFill {
     uint64_t bytes[INDEX_FILE_PAGE_SLOTS];            /* of their records */
 } IndexFileFill;
 
-/* A merge that does not fit is put off, unless merge_from demands it. */
+/* Bytes, from the heads of the files alone. */
+typedef struct IndexEstimate {
+    uint64_t merge_bytes;   /* of one file with the remaining messages */
+    uint64_t stale_bytes;   /* that it takes less than the files and their next one would */
+    uint64_t subject_bytes; /* that a subject's text takes on average */
+} IndexEstimate;
+/* removed: messages that have gone since the stack was made. O(files). */
+IndexEstimate index_stack_estimate(const IndexStack *stack, uint64_t removed);
+
+/* A merge that does not fit is put off. */
 typedef struct IndexRoom {
-    uint64_t bytes;              /* that it may take */
-    uint64_t bytes_max;          /* with the reserve, which a file without a merge may take */
-    uint64_t free_min;           /* that it must leave on the volume */
-    struct AtomicCount *claimed; /* gets its size before it begins, so that nobody takes that */
+    uint64_t bytes;               /* that a file may take, without the reserve */
+    uint64_t free_min;            /* that it must leave on the volume */
+    struct AtomicCount *claimed;  /* gets its size before it begins, so that nobody takes that */
+    struct AtomicCount *replaced; /* gets the size of the files that it merges */
 } IndexRoom;
 
 typedef struct IndexInput {
@@ -36,12 +45,9 @@ typedef struct IndexInput {
     size_t base_segment_count;
     uint64_t merge_from; /* files of this generation and later ones are merged in any case */
     uint64_t full_count; /* growth alone does not merge a file of so many messages; 0 = no limit */
-    const IndexRoom *room;     /* NULL: every merge fits */
-    uint64_t *out_merge_bytes; /* NULL, or gets the size of a due merge that does not fit, or 0 */
-    uint64_t memory_bytes;     /* that it may take; 0 = any. A merge that needs more is put off */
-    /* Not NULL: the changes can be saved without a file, to wait for the room of that merge. It
-     * then gets the size of the file with that merge or without any, whichever is smaller. */
-    uint64_t *out_owed_bytes;
+    bool is_merge_due;   /* for the room that a merge of all files frees */
+    const IndexRoom *room; /* NULL: every file fits */
+    uint64_t memory_bytes; /* that it may take; 0 = any. A merge that needs more is put off */
 
     /* The source of all that is new; called on the writing thread. It has a name, counted from 0,
      * for each subject that has got or lost messages since base and still has some. */
@@ -61,5 +67,6 @@ typedef struct IndexInput {
 /* Writes the file (by way of a temporary name), syncs it and its directory, and opens it.
  * ERR_CORRUPT: a file that is to be merged is damaged; nothing is written, so that damage never
  * gets a good checksum. ERR_MEMORY: a merge that cannot be put off needs more than memory_bytes.
- * ERR_AGAIN, only with out_owed_bytes: it waits, and nothing is written. Blocking, offload. */
+ * ERR_AGAIN: the file does not fit into the room, and its changes take less in a checkpoint.
+ * Blocking, offload. */
 MUST_CHECK Status index_stack_write(const IndexInput *input, IndexStack **out_stack);

@@ -137,6 +137,7 @@ struct Log {
     Thread *helper;
     bool is_stopping, is_helper_stopping;
     uint64_t space_checked_ns, contended_until_ns;
+    AtomicCount measures_due;        /* log_measure_now */
     uint64_t lent_ns, loan_pause_ms; /* log_lend.c */
     uint64_t sync_due_ns;            /* sync_interval: 0 = nothing written since the last one */
     bool is_sync_running;

@@ -239,6 +239,30 @@ static void on_trim(Worker *here, Mail *mail) {
     mem_free(trim);
 }
 
+static void on_measure(Worker *here, Mail *mail) {
+    (void)here;
+    Log *log = ((ShrinkMail *)mail)->log;
+    if (!log_is_failed(log))
+        log_measure_space(log);
+    log->space_checked_ns = 0;
+    (void)atomic_count_sub(&log->measures_due, 1);
+    mem_free(mail);
+}
+
+void log_measure_now(Log *log) {
+    if (!log->is_threaded)
+        return; /* it measures at each step */
+    ShrinkMail *measure = mem_zalloc(sizeof *measure);
+    (void)atomic_count_add(&log->measures_due, 1);
+    measure->mail.arrive = on_measure;
+    measure->log = log;
+    mailbox_post(log->box, &measure->mail);
+}
+
+bool log_awaits_measure(const Log *log) {
+    return atomic_count_get(&log->measures_due) != 0;
+}
+
 void log_trim_spares(Log *log) {
     ShrinkMail *trim = mem_zalloc(sizeof *trim);
     trim->mail.arrive = on_trim;

@@ -24,6 +24,9 @@ bool log_is_contended(const Log *log);
 uint64_t log_room_in_files(const Log *log);
 /* An idle log measures only when it is asked to. */
 void log_measure_soon(Log *log);
+/* Other files of the store have changed. Until the log has measured, its room is out of date. */
+void log_measure_now(Log *log);
+bool log_awaits_measure(const Log *log);
 
 /* log_is_failed, because a file system that copies on write had no space for an overwrite. */
 bool log_has_failed_for_space(const Log *log);

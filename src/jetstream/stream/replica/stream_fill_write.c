@@ -148,7 +148,10 @@ static void describe_damaged(Stream *stream, const Record *record, MsgSlot *slot
 static void add_message(Stream *stream, const MovedMember *member) {
     const Record *record = &member->record;
     StreamState *state = &stream->state;
+    const uint64_t subjects_before = stream->subjects.entry_count;
     SubjectId id = record->subject.len ? subject_index_add(&stream->subjects, record->subject) : 0;
+    if (stream->subjects.entry_count > subjects_before)
+        stream_forecast_note_subject(stream, record->subject.len);
     MsgSlot *slot = msg_index_add(stream->index, member->seq);
     slot->time_ns = record->time_ns;
     if (record->type == RECORD_PUBLISH)
