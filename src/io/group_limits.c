@@ -25,12 +25,28 @@ static bool first_line(const char *dir, const char *name, char line[LINE_BYTES])
     return has_line;
 }
 
+/* The number behind key, with which a line begins; 0 when there is none. False: no such file. */
+static bool find_number(const char *path, const char *key, uint64_t *out_number) {
+    char line[LINE_BYTES];
+    FILE *file = fopen(path, "re");
+    if (file == NULL)
+        return false;
+    *out_number = 0;
+    while (fgets(line, sizeof line, file))
+        if (strncmp(line, key, strlen(key)) == 0)
+            *out_number = strtoull(line + strlen(key), NULL, 10);
+    (void)fclose(file);
+    return true;
+}
+
 /* What limits one kind of resource in one folder of a group; 0 = nothing. */
 typedef uint64_t ReadLimit(const char *dir);
 
 typedef struct Resource {
-    Slice controller; /* of version 1, and its folder there */
-    ReadLimit *v2, *v1;
+    Slice controller;   /* of version 1, and its folder there */
+    ReadLimit *v2, *v1; /* NULL = nothing is read on the way up */
+    /* Keys of memory.stat, which is read in the innermost group only; NULL = none. */
+    const char *v2_stat, *v1_stat;
 } Resource;
 
 /* --- CPUs --- */
@@ -63,7 +79,7 @@ static uint64_t cpus_v1(const char *dir) {
     return whole_cpus(strtoll(quota, NULL, 10), strtoll(period, NULL, 10));
 }
 
-static const Resource cpus = {LIT("cpu"), cpus_v2, cpus_v1};
+static const Resource cpus = {LIT("cpu"), cpus_v2, cpus_v1, NULL, NULL};
 
 /* --- memory --- */
 
@@ -81,12 +97,21 @@ static uint64_t memory_v1(const char *dir) {
     return number_in(dir, "memory.limit_in_bytes");
 }
 
-static const Resource memory = {LIT("memory"), memory_v2, memory_v1};
+/* The statistics tell of a limit above the groups that the process can see. */
+static const Resource memory = {LIT("memory"), memory_v2, memory_v1, NULL,
+                                "hierarchical_memory_limit "};
+static const Resource sockets = {LIT("memory"), NULL, NULL, "sock ", NULL};
+
+static bool find_in_stat(const char *dir, const char *key, uint64_t *out_number) {
+    char path[PATH_MAX];
+    int n = snprintf(path, sizeof path, "%s/memory.stat", dir);
+    return n > 0 && (size_t)n < sizeof path && find_number(path, key, out_number);
+}
 
 /* --- the way up --- */
 
 /* The group and all above it. In a container the path may lead nowhere: then the root decides. */
-static uint64_t tightest(const char *base, Slice group, ReadLimit *limit_of) {
+static uint64_t tightest(const char *base, Slice group, ReadLimit *limit_of, const char *stat_key) {
     char dir[PATH_MAX];
     size_t base_len = strlen(base);
     int n = snprintf(dir, sizeof dir, "%s%.*s", base, SLICE_ARG(group));
@@ -95,7 +120,13 @@ static uint64_t tightest(const char *base, Slice group, ReadLimit *limit_of) {
 
     uint64_t least = 0;
     for (;;) {
-        least = least_nonzero(least, limit_of(dir));
+        uint64_t number;
+        if (limit_of)
+            least = least_nonzero(least, limit_of(dir));
+        if (stat_key && find_in_stat(dir, stat_key, &number)) {
+            least = least_nonzero(least, number);
+            stat_key = NULL;
+        }
         char *slash = strrchr(dir, '/');
         if (slash == NULL || (size_t)(slash - dir) < base_len)
             return least;
@@ -118,7 +149,7 @@ static uint64_t limit_of_line(Slice line, const char *mount, const Resource *res
         line.ptr == NULL)
         return 0;
     if (controllers.len == 0)
-        return tightest(mount, line, resource->v2);
+        return tightest(mount, line, resource->v2, resource->v2_stat);
     if (!has_controller(controllers, resource->controller))
         return 0;
 
@@ -126,7 +157,7 @@ static uint64_t limit_of_line(Slice line, const char *mount, const Resource *res
     int n = snprintf(base, sizeof base, "%s/%.*s", mount, SLICE_ARG(resource->controller));
     if (n < 0 || (size_t)n >= sizeof base)
         return 0;
-    return tightest(base, line, resource->v1);
+    return tightest(base, line, resource->v1, resource->v1_stat);
 }
 
 static uint64_t limit_of(const char *cgroup_file, const char *mount, const Resource *resource) {
@@ -148,4 +179,13 @@ unsigned group_cpus(const char *cgroup_file, const char *mount) {
 
 uint64_t group_memory_bytes(const char *cgroup_file, const char *mount) {
     return limit_of(cgroup_file, mount, &memory);
+}
+
+uint64_t group_socket_bytes(const char *cgroup_file, const char *mount) {
+    return limit_of(cgroup_file, mount, &sockets);
+}
+
+uint64_t group_shown_memory_bytes(const char *meminfo_file) {
+    uint64_t kib;
+    return find_number(meminfo_file, "MemTotal:", &kib) ? kib * 1024 : 0;
 }

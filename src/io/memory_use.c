@@ -10,11 +10,11 @@
 #include "io/process.h"
 #include "io/thread.h"
 
-enum { LIMIT_KEPT_S = 5, GROWTH_BYTES_PER_NS = 4 };
+enum { LIMIT_KEPT_S = 5, SOCKETS_KEPT_MS = 100, GROWTH_BYTES_PER_NS = 4 };
 
 enum { CLAIM_POLL_MS = 20, CLAIM_WAIT_MS_MAX = 60 * 1000 };
 
-static AtomicCount claimed, limit, limit_due_ns;
+static AtomicCount claimed, limit, limit_due_ns, in_sockets, sockets_due_ns;
 static uint64_t (*_Atomic ceiling_of)(uint64_t limit);
 
 uint64_t memory_size(void) {
@@ -22,9 +22,7 @@ uint64_t memory_size(void) {
 }
 
 /* A container's limit can change while it runs. */
-static uint64_t current_limit(void) {
-    const uint64_t now_ns = clock_mono_ns();
-
+static uint64_t current_limit(uint64_t now_ns) {
     if (now_ns >= atomic_count_observe(&limit_due_ns)) {
         atomic_count_set(&limit, process_heap_bytes_max());
         atomic_count_publish(&limit_due_ns, now_ns + (uint64_t)LIMIT_KEPT_S * NS_PER_S);
@@ -32,9 +30,21 @@ static uint64_t current_limit(void) {
     return atomic_count_get(&limit);
 }
 
-MemoryUse memory_use(void) {
-    MemoryUse use = {.size = memory_size(), .limit = current_limit()};
+/* The group may have other processes, whose sockets have no part in a limit of this one alone. */
+static uint64_t socket_bytes(uint64_t limit_bytes, uint64_t now_ns) {
+    if (now_ns >= atomic_count_get(&sockets_due_ns)) {
+        atomic_count_set(&sockets_due_ns, now_ns + (uint64_t)SOCKETS_KEPT_MS * NS_PER_MS);
+        atomic_count_set(&in_sockets,
+                         limit_bytes < process_ulimit_bytes() ? process_socket_bytes() : 0);
+    }
+    return atomic_count_get(&in_sockets);
+}
 
+MemoryUse memory_use(void) {
+    const uint64_t now_ns = clock_mono_ns();
+    MemoryUse use = {.size = memory_size(), .limit = current_limit(now_ns)};
+
+    use.size += socket_bytes(use.limit, now_ns);
     use.cache_bytes = block_cache_fit_into(use.limit, &use.size);
     return use;
 }

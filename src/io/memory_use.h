@@ -23,7 +23,7 @@ void memory_unclaim(uint64_t bytes);
  */
 bool memory_claim_when_free(uint64_t bytes);
 void memory_set_ceiling(uint64_t (*ceiling)(uint64_t limit));
-/* MemoryUse.size alone. */
+/* MemoryUse.size without what sockets hold. */
 uint64_t memory_size(void);
 
 /* Gives freed memory back to the system. Returns how much of the size is free all the same, in

@@ -82,15 +82,24 @@ void process_trim_memory(void) {
     (void)malloc_trim(0);
 }
 
+static _Atomic(uint64_t) given_limit;
+
+void process_set_memory_limit(uint64_t bytes) {
+    given_limit = bytes;
+}
+
+uint64_t process_socket_bytes(void) {
+    return group_socket_bytes("/proc/self/cgroup", "/sys/fs/cgroup");
+}
+
 uint64_t process_ram_bytes(void) {
     struct sysinfo info;
     uint64_t bytes = UINT64_MAX;
     if (sysinfo(&info) == 0)
         bytes = (uint64_t)info.totalram * info.mem_unit;
-    uint64_t limit = group_memory_bytes("/proc/self/cgroup", "/sys/fs/cgroup");
-    if (limit != 0 && limit < bytes)
-        bytes = limit;
-    return bytes;
+    bytes = least_nonzero(bytes, group_shown_memory_bytes("/proc/meminfo"));
+    bytes = least_nonzero(bytes, group_memory_bytes("/proc/self/cgroup", "/sys/fs/cgroup"));
+    return least_nonzero(bytes, given_limit);
 }
 
 /* The lower of ulimit -v and ulimit -d. Both count memory that was never touched. */
@@ -104,10 +113,14 @@ static uint64_t mapped_bytes_max(void) {
     return bytes;
 }
 
-uint64_t process_heap_bytes_max(void) {
-    const uint64_t bytes = least_nonzero(process_ram_bytes(), mapped_bytes_max());
+uint64_t process_ulimit_bytes(void) {
+    const uint64_t bytes = mapped_bytes_max();
     struct rlimit limit;
     return getrlimit(RLIMIT_RSS, &limit) == 0 ? least_nonzero(bytes, limit.rlim_cur) : bytes;
+}
+
+uint64_t process_heap_bytes_max(void) {
+    return least_nonzero(process_ram_bytes(), process_ulimit_bytes());
 }
 
 static void limit_thread_stacks(size_t bytes_max) {

@@ -20,11 +20,18 @@ uint64_t process_anonymous_bytes(void);
 /* User and system time of all threads, ended ones included. */
 uint64_t process_cpu_ns(void);
 
-/* Memory this process may use: of the machine, or what its control groups grant when that is less.
+/* What the sockets of its control group hold, if that counts against the group's limit. */
+uint64_t process_socket_bytes(void);
+
+/* For a limit that the system does not show; 0 = none. */
+void process_set_memory_limit(uint64_t bytes);
+/* Memory this process may use: the least of that, the machine's and what its control groups grant.
  */
 uint64_t process_ram_bytes(void);
-/* The same, or its limit on address space, data or resident size (ulimit -v, -d, -m) when that is
- * less. Linux does not enforce the last. */
+/* The least of its limits on address space, data and resident size (ulimit -v, -d, -m). Linux does
+ * not enforce the last. */
+uint64_t process_ulimit_bytes(void);
+/* The lesser of those two. */
 uint64_t process_heap_bytes_max(void);
 
 /* Gives the system what was freed. Takes milliseconds when that is much. Any thread. */

@@ -226,6 +226,46 @@ static void the_tightest_memory_limit_counts(void **state) {
         assert_int_equal(disk_remove(path(GONE[i])), OK);
 }
 
+static void the_statistics_tell_of_hidden_limits_and_of_sockets(void **state) {
+    (void)state;
+    static const struct {
+        const char *groups;
+        uint64_t limit, sockets;
+    } cases[] = {
+        {"0::/own\n", 0, 300},    {"0::/own/gone\n", 0, 300},   {"0::/\n", 0, 5000},
+        {"2:memory:/\n", 700, 0}, {"2:memory:/gone\n", 700, 0}, {"", 0, 0},
+    };
+    assert_int_equal(disk_make_dirs(path("own")), OK);
+    assert_int_equal(disk_make_dirs(path("memory")), OK);
+    put("memory.stat", "sock 5000\n");
+    put("own/memory.stat", "anon 1\nsock 300\nsock_throttled 2\n");
+    put("memory/memory.stat", "hierarchical_memory_limit 700\nhierarchical_memsw_limit 9\n");
+    put("meminfo", "MemTotal:         262144 kB\nMemFree: 1 kB\n");
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        put("groups", cases[i].groups);
+        char *groups = mem_copy(path("groups"), strlen(path("groups")));
+        assert_int_equal(group_memory_bytes(groups, dir), cases[i].limit);
+        assert_int_equal(group_socket_bytes(groups, dir), cases[i].sockets);
+        mem_free(groups);
+    }
+    assert_int_equal(group_shown_memory_bytes(path("meminfo")), 256 << 20);
+    assert_int_equal(group_shown_memory_bytes(path("none")), 0);
+    static const char *const GONE[] = {"memory/memory.stat", "memory",  "own/memory.stat", "own",
+                                       "memory.stat",        "meminfo", "groups",          ""};
+    for (size_t i = 0; i < sizeof GONE / sizeof GONE[0]; i++)
+        assert_int_equal(disk_remove(path(GONE[i])), OK);
+}
+
+static void a_given_limit_only_lowers_the_memory(void **state) {
+    (void)state;
+    process_set_memory_limit(1000);
+    assert_int_equal(process_heap_bytes_max(), 1000);
+    process_set_memory_limit(UINT64_C(1) << 60);
+    assert_true(process_heap_bytes_max() < UINT64_C(1) << 60);
+    process_set_memory_limit(0);
+    assert_true(process_heap_bytes_max() > 1000);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(facts_are_plausible),
@@ -234,6 +274,9 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_log_file_is_reopened_after_it_was_moved, set_up, NULL),
         cmocka_unit_test_setup_teardown(the_tightest_cpu_quota_counts, set_up, NULL),
         cmocka_unit_test_setup_teardown(the_tightest_memory_limit_counts, set_up, NULL),
+        cmocka_unit_test_setup_teardown(the_statistics_tell_of_hidden_limits_and_of_sockets, set_up,
+                                        NULL),
+        cmocka_unit_test(a_given_limit_only_lowers_the_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

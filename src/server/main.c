@@ -115,6 +115,7 @@ static int load_and_run(const CommandLine *line) {
                server_check_start(options, &errors) != OK) {
         code = die(line, &errors);
     } else {
+        process_set_memory_limit((uint64_t)options->memory_limit);
         code = server_run(line, options);
         options = NULL;
     }

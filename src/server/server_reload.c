@@ -2,6 +2,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/clock.h"
+#include "io/process.h"
 #include "server/config/moved_doors.h"
 #include "server/log_sink.h"
 #include "server/server_private.h"
@@ -185,6 +186,7 @@ static Status apply(Server *server, Options *now, Buf *error) {
     options_free(server->options);
     arena_free(server->reload);
     server->options = now;
+    process_set_memory_limit((uint64_t)now->memory_limit);
     server->reload = arena;
     server->client_options = client_options;
     server->varz.options = now;

@@ -23,6 +23,7 @@ from memory_limit import (
     set_limit,
     with_ids,
 )
+from reload_tests import reload
 from run import test
 from server import HANG_S, Server, until
 from wire import Wire
@@ -46,6 +47,18 @@ def restart(server):
     assert peak(server) < LIMIT
     server.kill()
     server.start()
+
+
+@test()
+def an_option_gives_the_limit_and_a_reload_changes_it(context):
+    with Server(context.binary, "# changes\nmemory_limit: 200MB\n", monitor=True) as server:
+        assert server.get("/jsz")["config"]["max_memory"] == 150 << 20
+        assert server.metric("holdwater_memory_limit_bytes") == 200 << 20
+        reload(server, "memory_limit: 300MB")
+        until(lambda: server.metric("holdwater_memory_limit_bytes") == 300 << 20, "the new limit")
+        Path(conf := f"{server.dir}/other.conf").write_text("memory_limit: 256\n")
+        checked = subprocess.run([server.binary, "-t", "-c", conf], capture_output=True, text=True)
+        assert checked.returncode == 1 and "memory_limit" in checked.stderr
 
 
 @test(heavy=True)

@@ -7,6 +7,7 @@
 
 #include <openssl/evp.h>
 
+#include "base/arith.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/sort.h"
@@ -25,9 +26,10 @@
 
 enum { CONFIG_FILE_BYTES_MAX = 64 * 1024 * 1024 };
 
-static int64_t default_response_bytes(void) {
-    const int64_t least = RESPONSES_BYTES_DEFAULT, most = 8 * least,
-                  share = (int64_t)(process_heap_bytes_max() / 16);
+static int64_t default_response_bytes(const Options *options) {
+    const uint64_t memory =
+        least_nonzero(process_heap_bytes_max(), (uint64_t)options->memory_limit);
+    const int64_t least = RESPONSES_BYTES_DEFAULT, most = 8 * least, share = (int64_t)(memory / 16);
     return share < least ? least : share > most ? most : share;
 }
 
@@ -233,7 +235,7 @@ static void fill_defaults(Options *options) {
     set_default(&options->max_payload, 1024 * 1024);
     set_default(&options->max_pending, 64 * 1024 * 1024);
     set_default(&options->max_closed_clients, 10000);
-    set_default(&options->max_pending_responses, default_response_bytes());
+    set_default(&options->max_pending_responses, default_response_bytes(options));
     set_default(&options->ping_interval_ns, 120 * INT64_C(1000000000));
     set_default(&options->ping_max, 2);
     set_default(&options->write_deadline_ns, 10 * INT64_C(1000000000));

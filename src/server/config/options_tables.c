@@ -20,6 +20,8 @@
 #define HARMLESS(name)                                                                             \
     { name, DIRECTIVE_HARMLESS, 0, 0, 0, NULL, NULL }
 #define INT_MAX_32 INT64_C(2147483647)
+/* A smaller number lacks its unit. */
+#define MEMORY_LIMIT_BYTES_MIN (INT64_C(32) * 1000 * 1000)
 
 static DirectiveHandler read_listen, read_http, read_https, read_server_name, read_jetstream,
     read_lame_duck, read_grace, read_metadata, read_feature_flags, read_max_connections,
@@ -34,6 +36,7 @@ static const Directive top_rows[] = {
     ROW("port", INT, port, -1, 65535, NULL, "Port"),
     ROW("client_advertise", TEXT, client_advertise, 0, 0, NULL, NULL),
     ROW("workers", INT, workers, 1, LIMIT_WORKERS, NULL, "Workers"),
+    ROW("memory_limit", INT, memory_limit, MEMORY_LIMIT_BYTES_MIN, INT64_MAX, NULL, NULL),
 
     READ_FIXED("http", read_http, http_host, "HTTPHost", TEXT),
     ROW("http_port|monitor_port", INT, http_port, -1, 65535, NULL, "HTTPPort"),
