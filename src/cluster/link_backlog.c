@@ -7,6 +7,7 @@ enum {
     BULK_BACKLOG_BYTES = 128 * 1024,
     FAR_BACKLOG_BYTES = 512 * 1024,
     UNSENT_BYTES = 128 * 1024,
+    NEAR_UNSENT_BYTES = 1024 * 1024, /* links are few, and must outlast a long turn */
 };
 
 /* A backlog holds senders back only while the peer is not silent for so long. */
@@ -20,8 +21,8 @@ void link_backlog_adapt(PeerLink *link) {
     size_t short_bytes = is_bulk ? BULK_BACKLOG_BYTES : FAR_BACKLOG_BYTES;
 
     link->conn.congested_bytes = is_short && short_bytes < usual_bytes ? short_bytes : usual_bytes;
-    if (is_short != link->has_short_backlog && conn_is_open(&link->conn))
-        dial_limit_unsent(link->conn.watch.fd, is_short ? UNSENT_BYTES : 0);
+    if (conn_is_open(&link->conn))
+        dial_limit_unsent(link->conn.watch.fd, is_short ? UNSENT_BYTES : NEAR_UNSENT_BYTES);
     link->has_short_backlog = is_short;
 }
 

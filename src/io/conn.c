@@ -12,6 +12,7 @@
 #include "io/clock.h"
 #include "io/conn_codec.h"
 #include "io/conn_private.h"
+#include "io/dial.h"
 
 static const uint64_t CLOSE_FLUSH_NS = 5ull * NS_PER_S;
 
@@ -64,7 +65,11 @@ bool conn_is_open(const Conn *conn) {
 
 static void on_write_deadline(Timer *timer) {
     Conn *conn = CONTAINER_OF(timer, Conn, write_timer);
-    conn_close(conn, conn->state == CONN_FLUSHING ? conn->end : CONN_END_WRITE_DEADLINE);
+    if (conn->state == CONN_OPEN && !conn->is_congested &&
+        conn->pending_bytes + conn->coded_bytes < conn_withheld_bytes(conn))
+        timer_set(conn->home, timer, conn->home->now_ns + conn->write_deadline_ns);
+    else
+        conn_close(conn, conn->state == CONN_FLUSHING ? conn->end : CONN_END_WRITE_DEADLINE);
 }
 
 bool conn_has_paused_input(const Conn *conn) {
@@ -127,6 +132,8 @@ void conn_end_after_flush(Conn *conn, ConnEnd end) {
     list_remove(&conn->read_link);
     if (conn->out_last)
         conn->out_last->room = 0; /* nothing more is appended */
+    if ((conn->shares_memory || conn->is_last_flush) && conn_has_output(conn))
+        dial_limit_unsent(conn->watch.fd, 0); /* nothing follows, and the time is short */
     conn_flush_later(conn);
     uint64_t wait_ns = conn->write_deadline_ns ? conn->write_deadline_ns : CLOSE_FLUSH_NS;
     timer_set(conn->home, &conn->write_timer, clock_mono_ns() + wait_ns);
@@ -149,17 +156,21 @@ void conn_end_by_peer(Conn *conn) {
         conn->ops->on_input_end(conn);
         return;
     }
-    if (!conn_has_output(conn) || conn->blocked_since_ns != 0) {
+    if (!conn_has_output(conn)) {
         conn_close(conn, CONN_END_PEER);
         return;
     }
     conn->is_last_flush = true;
+    list_remove(&conn->flush_link); /* a blocked one is tried once more */
     conn_end_after_flush(conn, CONN_END_PEER);
 }
 
 static void release(Conn *conn) {
     loop_forget_events(conn->home->loop, &conn->watch);
     buf_done(&conn->kept);
+    conn_count_unread(conn);
+    if (conn->large)
+        conn_end_large_input(conn);
     conn->state = CONN_CLOSED;
     conn_drop_codec(conn);
     if (conn->watch.fd < 0)

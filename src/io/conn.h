@@ -63,7 +63,8 @@ typedef struct ConnOps {
 } ConnOps;
 
 typedef struct ConnCodec ConnCodec;
-typedef struct OutPiece OutPiece; /* private */
+typedef struct OutPiece OutPiece;     /* private */
+typedef struct LargeInput LargeInput; /* private */
 
 struct Conn {
     Worker *home;
@@ -84,10 +85,13 @@ struct Conn {
     size_t deadline_bytes; /* private: must be taken before write_timer is set anew */
     Link flush_link; /* private: in the worker's list to flush, of the blocked or of the closing */
     Link read_link;  /* private: in the worker's list to read again */
-    uint8_t state;   /* private */
-    uint8_t pauses;  /* ConnPause bits; 0: it is read */
+    LargeInput *large; /* private: of the large message that it reads or waits to read, or NULL */
+    uint32_t unread_bytes; /* private: as counted in SHARE_UNREAD */
+    uint8_t state;         /* private */
+    uint8_t pauses;        /* ConnPause bits; 0: it is read */
     bool is_congested;
     bool retries_writes; /* any progress renews the write deadline */
+    bool shares_memory;  /* its peer is one of many, so its input waits for memory_share.h */
     bool is_readable;    /* private: the socket may hold more input */
     bool is_hung_up;     /* private: the peer has shut down its side */
     bool is_kept_due;    /* private: kept was not offered to on_data yet */
@@ -162,6 +166,7 @@ typedef enum ConnPause {
     PAUSE_LEADER = 1 << 3,     /* the leader of the stream that it publishes to */
     PAUSE_OUTPUT = 1 << 4,     /* its peer, which has responses left to read */
     PAUSE_MOVE = 1 << 5,       /* its move to another worker */
+    PAUSE_MEMORY = 1 << 6,     /* memory for the rest of a large message */
 } ConnPause;
 
 /* Set and clear one reason; both may be repeated. Reading resumes when no reason is left, never
@@ -206,5 +211,6 @@ size_t conn_pending_of_process(void);
 
 /* Any thread. The most that all outboxes of the process may hold together; above, the fullest
  * connection of the worker that holds most is closed with CONN_END_PENDING_BYTES. A quarter of the
- * memory by default; 0 is ignored. */
+ * memory by default; 0 is ignored. From a quarter of that on, they may also hold no more than is
+ * still free. */
 void conn_set_pending_total_max(size_t bytes);

@@ -98,6 +98,8 @@ static size_t offer(Conn *conn, char *data, size_t len) {
         conn->home->loop->acting = NULL;
         ASSERT(n <= len - used);
         used += n;
+        if (n > 0 && conn->large)
+            conn_end_large_input(conn);
         if (n == 0 || conn->want == 0)
             break;
     }
@@ -279,7 +281,7 @@ static void on_no_input(Conn *conn, ssize_t n) {
     }
 }
 
-void conn_read(Conn *conn) {
+static void read_and_act(Conn *conn) {
     WorkerLoop *loop = conn->home->loop;
     list_remove(&conn->read_link);
     conn->has_yielded = false;
@@ -294,6 +296,9 @@ void conn_read(Conn *conn) {
             conn_read_later(conn);
         return;
     }
+    size_t cap = conn_read_bytes_max(conn);
+    if (cap == 0)
+        return;
     if (is_behind(conn)) {
         act(conn, NULL, 0, 0);
         if (conn->is_readable && conn_takes_input(conn))
@@ -315,9 +320,8 @@ void conn_read(Conn *conn) {
         room = goal - conn->kept.len;
         parts[count++] = (struct iovec){conn->kept.ptr + conn->kept.len, room};
     }
-    size_t cap = LIMIT_READ_BYTES_PER_TURN;
-    if (room < LIMIT_READ_BYTES_PER_TURN) {
-        size_t rest = LIMIT_READ_BYTES_PER_TURN - room;
+    if (room < cap) {
+        size_t rest = cap - room;
         if ((room > HEAD_ROOM || conn->had_large) && rest > HEAD_ROOM)
             rest = HEAD_ROOM; /* another large payload may follow: no more of it is copied */
         parts[count].iov_base = lent;
@@ -339,6 +343,11 @@ void conn_read(Conn *conn) {
     act(conn, lent, (size_t)n, room);
     if (conn->is_readable && conn_takes_input(conn))
         conn_read_later(conn);
+}
+
+void conn_read(Conn *conn) {
+    read_and_act(conn);
+    conn_count_unread(conn);
 }
 
 /* A thousand who come at once do not hold up those who are here: these have every turn in between.

@@ -5,6 +5,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <string.h>
@@ -12,6 +13,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/arith.h"
 #include "io/conn_private.h"
 
 enum {
@@ -60,6 +62,22 @@ __attribute__((noinline)) static void set_congested(Conn *conn) {
     conn_flush_later(conn);
 }
 
+size_t conn_withheld_bytes(const Conn *conn) {
+    int size = 0, queued = 0;
+    socklen_t len = sizeof size;
+    if (!conn->shares_memory ||
+        getsockopt(conn->watch.fd, SOL_SOCKET, SO_SNDBUF, &size, &len) != 0 ||
+        ioctl(conn->watch.fd, SIOCOUTQ, &queued) != 0)
+        return 0;
+    return minus_or_zero((uint64_t)size, (uint64_t)queued);
+}
+
+/* It has more than pending_max. */
+__attribute__((noinline)) static void close_if_too_full(Conn *conn) {
+    if (conn->pending_bytes - conn->pending_max > conn_withheld_bytes(conn))
+        conn_close(conn, CONN_END_PENDING_BYTES);
+}
+
 /* n bytes were added to the last piece. A blocked connection is in another list, so it is not
  * listed here. */
 static inline void added(Conn *conn, size_t n) {
@@ -75,7 +93,7 @@ static inline void added(Conn *conn, size_t n) {
     /* While the socket takes data only the end of the turn can tell what is really pending. */
     if (conn->blocked_since_ns != 0 && conn->pending_max != 0 &&
         conn->pending_bytes > conn->pending_max)
-        conn_close(conn, CONN_END_PENDING_BYTES);
+        close_if_too_full(conn);
 }
 
 void conn_commit(Conn *conn, size_t n) {
@@ -164,7 +182,7 @@ static void set_blocked(Conn *conn, size_t written) {
         conn->deadline_bytes -= written;
     }
     if (conn->pending_max != 0 && conn->pending_bytes > conn->pending_max)
-        conn_close(conn, CONN_END_PENDING_BYTES);
+        close_if_too_full(conn);
 }
 
 static void set_unblocked(Conn *conn) {

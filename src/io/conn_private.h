@@ -9,6 +9,9 @@
 
 enum { CONN_CLOSED, CONN_OPEN, CONN_FLUSHING, CONN_CLOSING };
 
+/* So much input a connection may keep without asking for memory. */
+enum { CONN_SMALL_INPUT_BYTES = 16 * 1024 };
+
 /* The worker's read buffer of LIMIT_READ_BYTES_PER_TURN, made when first needed. */
 char *loop_lent(WorkerLoop *loop);
 
@@ -43,6 +46,17 @@ bool conn_has_paused_input(const Conn *conn);
 void conn_flush_later(Conn *conn);
 /* Closes when what is pending was written (conn.c). */
 void conn_end_after_flush(Conn *conn, ConnEnd end);
+
+/* What its socket would take now without its limit of unsent bytes. So much of a client's output
+ * counts against neither its write deadline nor pending_max (conn_output.c). */
+size_t conn_withheld_bytes(const Conn *conn);
+
+/* conn_share.c. How much the next read may bring. 0: conn is paused now, and waits for memory. */
+size_t conn_read_bytes_max(Conn *conn);
+/* The message of conn->large is used, or conn ends. */
+void conn_end_large_input(Conn *conn);
+/* After kept has changed. */
+void conn_count_unread(Conn *conn);
 
 /* Lists it for a read in the next turn. */
 void conn_read_later(Conn *conn);

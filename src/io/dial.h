@@ -31,7 +31,8 @@ void dial_give_up_lookups(void);
 MUST_CHECK Status dial_start(const DialAddress *address, int *out_fd);
 
 /* The socket takes no more while so many of its bytes are not sent, whatever is on its way already.
- * So the backlog stays with the owner. Without effect on other sockets than TCP's. */
+ * So the backlog stays with the owner. 0 lifts the limit. Without effect on other sockets than
+ * TCP's. */
 void dial_limit_unsent(int fd, int bytes);
 
 /* "127.0.0.1". out has 46 bytes. */

@@ -13,12 +13,16 @@
 
 #include "base/mem.h"
 #include "io/clock.h"
+#include "io/dial.h"
 #include "io/file_limit.h"
 #include "io/thread.h"
 
 enum {
     ACCEPTS_PER_TURN = 64,
     BACKLOG = 4096, /* cut to what the OS allows */
+    /* A cgroup counts what a socket holds, and the kernel would let each take megabytes. What is on
+     * its way to the peer comes on top, so a long line is not slowed down. */
+    UNSENT_BYTES_MAX = 64 * 1024,
     PAUSE_NS = 100 * NS_PER_MS,
     PATIENCE_NS = 500 * NS_PER_MS, /* for a port in use */
     RETRY_NS = 10 * NS_PER_MS,
@@ -192,6 +196,7 @@ static void on_ready(Watch *watch, uint32_t events) {
         if (fd >= 0) {
             int on = 1;
             (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+            dial_limit_unsent(fd, UNSENT_BYTES_MAX);
             listener->on_accept(listener, fd);
             continue;
         }

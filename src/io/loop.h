@@ -83,6 +83,9 @@ struct WorkerLoop {
     List blocked;  /* connections whose socket takes no more */
     List closing;  /* connections whose on_closed is due */
 
+    List large_admitted, large_waiting; /* of LargeInput */
+    Timer large_timer;
+
     char *lent;           /* read buffer: head room, then LIMIT_READ_BYTES_PER_TURN */
     size_t read_bytes;    /* how much of it is read at once: less when fan-out is high */
     size_t input_bytes;   /* read in this phase of the turn */
@@ -109,6 +112,7 @@ void loop_post_mail(WorkerLoop *loop);
 void loop_forget_events(WorkerLoop *loop, const Watch *watch);
 void loop_free_lent(WorkerLoop *loop);
 void chores_init(WorkerLoop *loop);
+void conn_shares_init(WorkerLoop *loop);
 /* Once in each turn. */
 void deferred_run(WorkerLoop *loop);
 void crowd_init(Crowd *crowd);

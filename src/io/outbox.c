@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "io/conn.h"
+#include "io/memory_share.h"
 
 enum {
     PIECES_KEPT_MAX = 4096,
@@ -296,7 +297,8 @@ size_t conn_pending_of_process(void) {
 
 bool out_is_over_limit(void) {
     size_t limit = atomic_load_explicit(&process_limit, memory_order_relaxed);
-    return limit != 0 && atomic_load_explicit(&process_pending, memory_order_relaxed) > limit;
+    size_t pending = atomic_load_explicit(&process_pending, memory_order_relaxed);
+    return limit != 0 && pending > limit / 4 && (pending > limit || pending > memory_free());
 }
 
 void out_set_limit(size_t bytes) {

@@ -67,6 +67,7 @@ static Worker *worker_new(Worker **all, unsigned index, unsigned count) {
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++)
         list_init(lists[i]);
     chores_init(loop);
+    conn_shares_init(loop);
     crowd_init(&loop->crowd);
 
     loop->epoll_fd = epoll_create1(EPOLL_CLOEXEC);

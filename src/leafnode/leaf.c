@@ -72,6 +72,7 @@ bool leaf_open_conn(LeafConn *leaf, int fd, ConnCodec *codec, uint64_t write_dea
         conn_set_codec(&leaf->conn, codec);
     for (; codec; codec = codec->under)
         codec->message_max = LEAF_INFLATED_BYTES_MAX;
+    leaf->conn.shares_memory = true;
     leaf->conn.pending_max = facts->max_pending;
     leaf->conn.congested_bytes = facts->max_pending / 2;
     if (facts->max_pending == 0 || leaf->conn.congested_bytes > LEAF_CONGESTED_BYTES_MAX)

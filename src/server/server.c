@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/dial.h"
+#include "io/memory_share.h"
 #include "io/process.h"
 #include "io/service_manager.h"
 #include "jetstream/catalog/health/settled_check.h"
@@ -81,6 +82,7 @@ static Status make_workers(Server *server) {
     char reason[128];
 
     (void)process_raise_file_limit();
+    memory_shares_begin(memory_use);
     Status status = workers_new(workers, &server->all);
     if (status == OK) {
         server->main = server->all[workers];

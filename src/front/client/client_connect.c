@@ -307,6 +307,7 @@ void client_apply_limits(Client *client) {
     client->subs_max = subs_max && subs_max < UINT32_MAX ? (uint32_t)subs_max : UINT32_MAX;
     if (client->user && client->user->token)
         apply_token_limits(client, client->user->token);
+    client->conn.shares_memory = true;
     client->conn.pending_max = options->max_pending;
     client->conn.congested_bytes = options->max_pending / 2;
     if (options->max_pending == 0 || client->conn.congested_bytes > CLIENT_CONGESTED_BYTES_MAX)

@@ -1,0 +1,153 @@
+/* Keeps the input of clients within its shares of the memory (memory_share.h).
+ *
+ * A connection reads the rest of a large message only when the whole of it fits. Until then it
+ * waits in line, and TCP holds its peer back. So whoever has begun can finish. */
+#include <errno.h>
+#include <sys/ioctl.h>
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "io/clock.h"
+#include "io/conn_private.h"
+#include "io/memory_share.h"
+
+enum {
+    /* Other workers give memory back without telling this one. */
+    POLL_MS = 10,
+    /* While others wait, a peer that sends less than this in that time is closed. */
+    PROGRESS_BYTES = 64 * 1024,
+    PROGRESS_S = 10,
+};
+
+struct LargeInput {
+    Link link; /* in the worker's list of the admitted, or of the waiting */
+    Conn *conn;
+    size_t bytes;
+    bool is_admitted;
+    size_t had_bytes; /* what conn had read of it at had_ns */
+    uint64_t had_ns;
+};
+
+/* A worker that reads none may overdraw the share by one message, so that no worker starves and a
+ * message may be larger than the share. */
+static bool fits(const WorkerLoop *loop, size_t bytes) {
+    const uint64_t taken = memory_share_taken(SHARE_LARGE_INPUT);
+    return !memory_share_is_short(SHARE_HELD) &&
+           taken + (list_is_empty(&loop->large_admitted) ? 0 : bytes) <= memory_share();
+}
+
+static void note_progress(LargeInput *large) {
+    large->had_bytes = large->conn->kept.len;
+    large->had_ns = large->conn->home->now_ns;
+}
+
+static void admit(WorkerLoop *loop, LargeInput *large) {
+    list_remove(&large->link);
+    list_push_back(&loop->large_admitted, &large->link);
+    large->is_admitted = true;
+    note_progress(large);
+    memory_share_take(SHARE_LARGE_INPUT, large->bytes);
+    conn_count_unread(large->conn);
+}
+
+static void admit_waiting(WorkerLoop *loop) {
+    while (!list_is_empty(&loop->large_waiting)) {
+        LargeInput *first = CONTAINER_OF(loop->large_waiting.next, LargeInput, link);
+        if (!fits(loop, first->bytes))
+            return;
+        admit(loop, first);
+        conn_resume_reading(first->conn, PAUSE_MEMORY);
+    }
+}
+
+static void close_if_stalled(LargeInput *large) {
+    Conn *conn = large->conn;
+    int in_socket = 0;
+
+    if (conn->home->now_ns - large->had_ns < (uint64_t)PROGRESS_S * NS_PER_S)
+        return;
+    if (!conn_takes_input(conn) || conn->kept.len >= large->had_bytes + PROGRESS_BYTES ||
+        ioctl(conn->watch.fd, FIONREAD, &in_socket) != 0 || in_socket > 0) {
+        note_progress(large);
+        return;
+    }
+    LOG_WARNING("connection closed: it stalls in a large message while others wait for memory",
+                "received=%zu size=%zu", conn->kept.len, large->bytes);
+    conn->error = ETIMEDOUT;
+    conn_close(conn, CONN_END_READ_ERROR);
+}
+
+static void poll_later(WorkerLoop *loop) {
+    if (!timer_is_set(&loop->large_timer))
+        timer_set(loop->worker, &loop->large_timer,
+                  loop->worker->now_ns + (uint64_t)POLL_MS * NS_PER_MS);
+}
+
+static void on_timer(Timer *timer) {
+    WorkerLoop *loop = CONTAINER_OF(timer, WorkerLoop, large_timer);
+
+    admit_waiting(loop);
+    if (list_is_empty(&loop->large_waiting))
+        return;
+    LIST_FOR_EACH(link, &loop->large_admitted) {
+        close_if_stalled(CONTAINER_OF(link, LargeInput, link));
+    }
+    poll_later(loop);
+}
+
+void conn_shares_init(WorkerLoop *loop) {
+    list_init(&loop->large_admitted);
+    list_init(&loop->large_waiting);
+    timer_init(&loop->large_timer, on_timer);
+}
+
+/* What a peer only announces takes nothing of the share. */
+static bool is_within_large_message(const Conn *conn) {
+    return conn->kept.len > CONN_SMALL_INPUT_BYTES && conn->want > conn->kept.len;
+}
+
+size_t conn_read_bytes_max(Conn *conn) {
+    WorkerLoop *loop = conn->home->loop;
+
+    if (!conn->shares_memory || conn->large)
+        return LIMIT_READ_BYTES_PER_TURN;
+    if (!is_within_large_message(conn))
+        return memory_share_is_short(SHARE_UNREAD) ? CONN_SMALL_INPUT_BYTES
+                                                   : LIMIT_READ_BYTES_PER_TURN;
+    LargeInput *large = conn->large = mem_alloc(sizeof *large);
+    *large = (LargeInput){.conn = conn, .bytes = conn->want};
+    link_init(&large->link);
+    if (list_is_empty(&loop->large_waiting) && fits(loop, large->bytes)) {
+        admit(loop, large);
+        return LIMIT_READ_BYTES_PER_TURN;
+    }
+    conn->kept.ptr = mem_realloc(conn->kept.ptr, conn->kept.len);
+    conn->kept.cap = conn->kept.len;
+    list_push_back(&loop->large_waiting, &large->link);
+    conn_pause_reading(conn, PAUSE_MEMORY);
+    poll_later(loop);
+    return 0;
+}
+
+void conn_end_large_input(Conn *conn) {
+    LargeInput *large = conn->large;
+
+    if (large->is_admitted)
+        memory_share_give(SHARE_LARGE_INPUT, large->bytes);
+    list_remove(&large->link);
+    mem_free(large);
+    conn->large = NULL;
+    admit_waiting(conn->home->loop);
+}
+
+void conn_count_unread(Conn *conn) {
+    const bool counts = conn->shares_memory && conn->kept.len > CONN_SMALL_INPUT_BYTES &&
+                        !(conn->large && conn->large->is_admitted);
+    const uint32_t bytes = counts ? (uint32_t)conn->kept.len : 0;
+
+    if (bytes > conn->unread_bytes)
+        memory_share_take(SHARE_UNREAD, bytes - conn->unread_bytes);
+    else if (bytes < conn->unread_bytes)
+        memory_share_give(SHARE_UNREAD, conn->unread_bytes - bytes);
+    conn->unread_bytes = bytes;
+}
