@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "bus/bus_private.h"
+#include "io/memory_share.h"
 
 /* Receivers here that cannot take more of what a worker sends to a subject. */
 typedef struct Report {
@@ -84,7 +85,8 @@ void congestion_report(Account *account, unsigned from, Slice to, Sub *sub, bool
     Map *reports = &bus->congestion.reports;
     Buf buf = {0};
     Report *report = map_get(reports, make_key(&buf, from, account, of_stream, to));
-    if (report == NULL && reports->len >= CONGESTION_REPORTS_MAX) {
+    if (report == NULL && (reports->len >= CONGESTION_REPORTS_MAX ||
+                           (of_stream && memory_share_is_short(SHARE_HELD)))) {
         account = bus_account(bus, 0);
         to = LIT("");
         buf_clear(&buf);

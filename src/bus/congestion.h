@@ -12,7 +12,7 @@ struct WorkerSet;
 
 enum {
     /* Subjects reported at one time, by each worker. Above it, it is reported to the sender as a
-       whole. */
+       whole. So it is while the publishes that streams hold are short of memory. */
     CONGESTION_REPORTS_MAX = 1024,
 };
 

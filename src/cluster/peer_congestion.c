@@ -2,7 +2,9 @@
  *
  * The server of the stream names the subject in a frame, and names it again when the stream has
  * drained. The link itself never pauses: the stream may wait for what else comes over it. Both
- * sides keep the same list of subjects, and a full list stands for all subjects.
+ * sides keep the same list of subjects, and a full list stands for all subjects. While the
+ * publishes that streams hold are short of memory, one subject fills the list: it is repeated with
+ * a space and a number behind it.
  *
  * They also wait for the lane to a far server, or an upload would fill it at the speed of its
  * client.
@@ -10,6 +12,7 @@
  * Consumers wait for a slow receiver in the same way, by a second list.
  */
 #include "cluster/peer_private.h"
+#include "io/memory_share.h"
 #include "jetstream/call/jetstream_root.h"
 #include "jetstream/index/prefix_filter.h"
 
@@ -65,7 +68,8 @@ static void tell(const PeerPort *peer, FrameType type, Slice subject, bool is_co
 static void tell_drained(PeerPort *peer, FrameType type, PeerSubjects *subjects,
                          bool (*is_congested)(Account *account, Slice subject)) {
     for (size_t i = subjects->len; i-- > 0;) {
-        if (is_congested(peer->account->account, subjects->at[i]))
+        const Slice subject = slice_first(subjects->at[i], slice_find(subjects->at[i], ' '));
+        if (is_congested(peer->account->account, subject))
             continue;
         tell(peer, type, subjects->at[i], false);
         remove_at(subjects, i);
@@ -87,14 +91,28 @@ static void tell_congested(PeerPort *peer, FrameType type, PeerSubjects *subject
     bus_wait_for_drain(peer->port.home->bus, &peer->stream_wait);
 }
 
+static void fill_list(PeerPort *peer, Slice subject) {
+    Buf repeated = {0};
+    for (unsigned i = 0; i < PEER_CONGESTED_SUBJECTS_MAX; i++) {
+        buf_clear(&repeated);
+        buf_printf(&repeated, "%.*s %u", SLICE_ARG(subject), i);
+        if (may_add(&peer->congested_here, FRAME_CONGESTION, buf_slice(&repeated)))
+            tell_congested(peer, FRAME_CONGESTION, &peer->congested_here, buf_slice(&repeated));
+    }
+    buf_done(&repeated);
+}
+
 /* A link mixes publishers: a fixed stride could always hit those of other subjects. */
 void peer_check_congestion(PeerPort *peer, Slice subject, Slice reply) {
     Account *account = peer->account->account;
     const PeerLink *link = peer->lane->link;
     peer->lane->unchecked_bytes = rand_below(&peer->port.home->rand, PEER_BYTES_PER_CHECK / 2);
     if (may_add(&peer->congested_here, FRAME_CONGESTION, subject) &&
-        bus_is_congested_here(account, subject))
+        bus_is_congested_here(account, subject)) {
         tell_congested(peer, FRAME_CONGESTION, &peer->congested_here, subject);
+        if (memory_share_is_short(SHARE_HELD))
+            fill_list(peer, subject);
+    }
     if (link_takes_slow_receivers(link) && slice_starts_with(reply, LIT("$JS.ACK.")) &&
         may_add(&peer->slow_here, FRAME_SLOW_RECEIVER, subject) &&
         bus_has_slow_receiver_here(account, subject))

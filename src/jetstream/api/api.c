@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "bus/extensions.h"
 #include "bus/import.h"
+#include "io/memory_share.h"
 #include "jetstream/api/api_private.h"
 #include "jetstream/api/consumer_route.h"
 #include "jetstream/api/direct_get.h"
@@ -318,7 +319,8 @@ static void tell_dropped(Api *api) {
 static ApiCall *new_call(ApiPort *port, const Message *message, Slice client, Slice presence) {
     size_t len = message->subject.len + message->reply.len + message->headers.len +
                  message->payload.len + client.len + presence.len;
-    ApiCall *call = api_has_room(port->api, port->account, API_CALLS_MAX)
+    const bool fits = len < SHARE_LARGE_BLOCK_BYTES || !memory_share_is_spent(SHARE_HELD);
+    ApiCall *call = fits && api_has_room(port->api, port->account, API_CALLS_MAX)
                         ? mem_try_alloc(sizeof *call + len)
                         : NULL;
 
@@ -328,6 +330,7 @@ static ApiCall *new_call(ApiPort *port, const Message *message, Slice client, Sl
                           .account = port->account,
                           .origin = port->api->relay_origin};
         set_call_bytes(call, message, client, presence);
+        memory_share_take_block(SHARE_HELD, call);
         api_count_call(port->api, port->account, 1);
     } else {
         port->api->dropped++;

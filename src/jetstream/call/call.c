@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "bus/import.h"
 #include "bus/mail_credit.h"
+#include "io/memory_share.h"
 #include "jetstream/call/advisory.h"
 #include "jetstream/call/late_answer.h"
 #include "jetstream/call/misspelt_fields.h"
@@ -38,6 +39,7 @@ static void free_call(ApiCall *call) {
         call->endpoint->on_end(call);
     if (call->js->api) /* not while closing */
         api_count_call(call->js->api, call->account, -1);
+    memory_share_give_block(SHARE_HELD, call);
     mem_free(call);
 }
 
@@ -157,6 +159,7 @@ ApiCall *api_call_make(Api *api, Account *account, const ApiEndpoint *endpoint, 
         *to[i] = slice_from(at, from[i].len);
         at += from[i].len;
     }
+    memory_share_take_block(SHARE_HELD, call);
     api_count_call(api, account, 1);
     return call;
 }

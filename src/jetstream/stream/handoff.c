@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "bus/generation.h"
 #include "bus/trace.h"
+#include "io/memory_share.h"
 #include "jetstream/stream/held_message.h"
 #include "jetstream/stream/publish_queue.h"
 #include "jetstream/stream/stream_parts.h"
@@ -150,7 +151,8 @@ static void tell(const Handoff *handoff, uint8_t kind) {
 static void keep(Handoff *handoff, const Message *message, uint64_t generation) {
     Message copy = *message;
 
-    if (handoff->totals.count >= KEPT_MAX || handoff->totals.bytes >= STREAM_IN_FLIGHT_BYTES_MAX) {
+    if (handoff->totals.count >= KEPT_MAX || handoff->totals.bytes >= STREAM_IN_FLIGHT_BYTES_MAX ||
+        memory_share_is_spent(SHARE_HELD)) {
         handoff->dropped++;
         return;
     }

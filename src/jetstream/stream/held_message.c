@@ -3,6 +3,7 @@
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "bus/trace.h"
+#include "io/memory_share.h"
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/stream_parts.h"
 
@@ -12,7 +13,8 @@ static size_t message_bytes(const Message *message) {
 
 void held_message_add(Stream *stream, HeldTotals *totals, List *list, const Message *message) {
     const Intake *intake = &stream->parts->intake;
-    if (totals->count >= intake->max || totals->bytes >= intake->bytes_max)
+    if (totals->count >= intake->max || totals->bytes >= intake->bytes_max ||
+        memory_share_is_spent(SHARE_HELD))
         puback_too_many(stream, message->reply);
     else
         held_message_keep(totals, list, message);
@@ -36,11 +38,13 @@ void held_message_keep(HeldTotals *totals, List *list, const Message *message) {
     list_push_back(list, &held->link);
     totals->count++;
     totals->bytes += message_bytes(message);
+    memory_share_take(SHARE_HELD, sizeof *held + message_bytes(message));
 }
 
 void held_message_free(HeldTotals *totals, HeldMessage *held) {
     totals->count--;
     totals->bytes -= message_bytes(&held->message);
+    memory_share_give(SHARE_HELD, sizeof *held + message_bytes(&held->message));
     list_remove(&held->link);
     if (held->message.trace)
         trace_release(held->message.trace);

@@ -14,8 +14,8 @@ typedef struct HeldTotals {
     size_t count, bytes;
 } HeldTotals;
 
-/* Appends a copy to list. Beyond the stream's in-flight limits it replies 10167 with status 429
- * instead. */
+/* Appends a copy to list. Beyond the stream's in-flight limits or SHARE_HELD, it replies 10167 with
+ * status 429 instead. */
 void held_message_add(Stream *stream, HeldTotals *totals, List *list, const Message *message);
 /* The same without a limit. */
 void held_message_keep(HeldTotals *totals, List *list, const Message *message);

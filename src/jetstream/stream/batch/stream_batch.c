@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "bus/trace.h"
 #include "io/clock.h"
+#include "io/memory_share.h"
 #include "jetstream/call/advisory.h"
 #include "jetstream/stream/batch/batch_counts.h"
 #include "jetstream/stream/entry_blocks.h"
@@ -18,6 +19,7 @@
 enum {
     OPEN_PER_STREAM = 50,
     OPEN_TOTAL = 1000,
+    OPEN_BYTES_MAX = 512 * 1024 * 1024,
     MESSAGES_MAX = 1000,
     TIMEOUT_S = 10,
     API_LEVEL = 5,
@@ -46,6 +48,10 @@ static const BatchLimits *limits_of(const Stream *stream) {
 
 static uint64_t messages_max(const Stream *stream) {
     return positive_or(limits_of(stream)->max_msgs, MESSAGES_MAX);
+}
+
+uint64_t batch_open_bytes_max(void) {
+    return least_nonzero(OPEN_BYTES_MAX, memory_share());
 }
 
 static uint64_t timeout_ns(const Stream *stream) {
@@ -192,7 +198,7 @@ static unsigned add_member(Stream *stream, OpenBatch *batch, const Message *mess
     batch->last_at = batch->records.len;
     record_append(&batch->records, &member);
     if (batch_counts_add(counts, BATCHES_OPEN_BYTES, batch->records.len - batch->last_at) >
-        BATCH_OPEN_BYTES_MAX)
+        batch_open_bytes_max())
         return JSAtomicPublishTooManyInflight;
     return 0;
 }

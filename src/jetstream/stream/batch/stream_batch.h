@@ -10,10 +10,11 @@
 enum {
     /* Of one batch: over it, 10199. */
     BATCH_BYTES_MAX = 40 * 1024 * 1024,
-    /* Of all that are open on the server: over it, 10210. */
-    BATCH_OPEN_BYTES_MAX = 512 * 1024 * 1024,
     BATCH_ID_BYTES_MAX = 64,
 };
+
+/* Of all that are open on the server: 512 MiB or a share of the memory. Over it, 10210. */
+uint64_t batch_open_bytes_max(void);
 
 /* A message with Nats-Batch-Id: answers it, takes it, or commits. */
 void stream_batch_on_publish(Stream *stream, const Message *message, const PubHeaders *ask);

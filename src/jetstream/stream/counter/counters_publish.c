@@ -99,7 +99,7 @@ static void wait_for_total(Stream *stream, Slice subject, Slice body, uint8_t fl
     }
     if (context->kind == PROPOSED_BATCH &&
         batch_counts_add(stream->js->batch_counts, BATCHES_OPEN_BYTES, 0) + body.len >
-            BATCH_OPEN_BYTES_MAX) {
+            batch_open_bytes_max()) {
         refuse(stream, context, api_error(JSAtomicPublishTooManyInflight));
         return;
     }
