@@ -40,5 +40,5 @@ __attribute__((always_inline)) static inline void consumer_prefetch_acks(const C
 __attribute__((always_inline)) static inline void
 consumer_prefetch_pending(const Consumer *consumer) {
     if (consumer && consumer->acks)
-        __builtin_prefetch(consumer->acks->pending.ring);
+        __builtin_prefetch(consumer->acks->pending.blocks);
 }

@@ -1,9 +1,12 @@
 /* Pending: the unacknowledged messages of one consumer, in order of their stream sequences.
  *
- * A ring of 32-byte entries. Removed ones stay as holes until they reach the front or the ring is
- * packed, so that look-ups are a guess or a binary search. Deadlines are found by blocks of 64
- * entries, each with a lower bound of its deadlines: no heap, no list. A pointer to an entry is
- * good until the next pending_add. */
+ * They lie in blocks of 64, where removed ones stay as holes, so that look-ups are a guess or a
+ * binary search. Each block has a lower bound of its deadlines: no heap, no list. While the open
+ * blocks of the process take much memory, those that were not used last are packed, from 32 bytes
+ * an entry to about 6.
+ *
+ * So a pointer to an entry is good until the next pending_add, or until two other entries of the
+ * same Pending have been looked up. */
 #pragma once
 
 #include <stdbool.h>
@@ -28,13 +31,16 @@ typedef struct PendingEntry {
     uint32_t flags;
 } PendingEntry;
 
+typedef struct PendingBlock PendingBlock;
+
+enum { PENDING_RECENT_BLOCKS = 4 };
+
 /* Zero-initialised is empty. */
 typedef struct Pending {
-    PendingEntry *ring;
-    uint64_t *block_due; /* per 64 entries: no deadline in it is earlier; 0 = none */
-    size_t cap;          /* 0 or a power of two */
-    uint64_t head, tail; /* positions, masked by cap - 1 */
-    size_t count;        /* without holes */
+    PendingBlock *blocks;
+    uint32_t first, len, cap;               /* the blocks before first are empty */
+    uint32_t recent[PENDING_RECENT_BLOCKS]; /* 1 + the index of those used last, which are open */
+    size_t count;                           /* without holes */
 } Pending;
 
 void pending_done(Pending *pending);

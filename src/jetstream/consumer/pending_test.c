@@ -1,3 +1,4 @@
+#include "io/memory_share.h"
 #include "jetstream/consumer/pending.h"
 
 #include <setjmp.h>
@@ -55,6 +56,15 @@ static void check_due(Pending *pending, Naive *naive, uint64_t now_ns, Rand *ran
     assert_true(earliest == 0 || (bound != 0 && bound > now_ns && bound <= earliest));
 }
 
+/* It empties whole blocks, at the front, in the middle and at the end. */
+static void remove_run(Pending *pending, Naive *naive, uint64_t from, uint64_t end) {
+    for (uint64_t i = from; i < end && i < from + 200; i++) {
+        if (naive[i].is_in)
+            pending_remove(pending, pending_find(pending, i * 3));
+        naive[i].is_in = false;
+    }
+}
+
 static void random_entries_agree_with_a_plain_table(void **state) {
     (void)state;
     for (uint64_t seed = 0; seed < 20; seed++) {
@@ -92,12 +102,62 @@ static void random_entries_agree_with_a_plain_table(void **state) {
                 check_due(&pending, naive, now_ns, &rand);
                 break;
             }
+            if (seed % 2 && rand_below(&rand, 300) == 0)
+                remove_run(&pending, naive, rand_below(&rand, next), next);
             if (step % 512 == 0)
                 check_order(&pending, naive);
         }
         check_order(&pending, naive);
         pending_done(&pending);
     }
+}
+
+static MemoryUse nothing_is_free(void) {
+    return (MemoryUse){0};
+}
+
+/* Other consumers have much pending. */
+static int begin_packing(void **state) {
+    (void)state;
+    memory_shares_begin(nothing_is_free);
+    memory_share_take(SHARE_OPEN_PENDING, memory_share());
+    return 0;
+}
+
+static int end_packing(void **state) {
+    (void)state;
+    memory_share_give(SHARE_OPEN_PENDING, memory_share());
+    memory_shares_begin(NULL);
+    return memory_share_taken(SHARE_OPEN_PENDING) || memory_share_taken(PROMISED_TO_PENDING) ? -1
+                                                                                             : 0;
+}
+
+static void packed_entries_agree_with_a_plain_table(void **state) {
+    random_entries_agree_with_a_plain_table(state);
+}
+
+static void packed_entries_are_small_and_keep_every_field(void **state) {
+    (void)state;
+    enum { COUNT = 100000 };
+    const uint64_t first = UINT64_MAX - COUNT;
+    Pending pending = {0};
+
+    pending_add(&pending, 1, UINT64_MAX, UINT32_MAX, UINT64_MAX)->flags = PENDING_DELAYED;
+    for (uint64_t i = 0; i < COUNT; i++)
+        (void)pending_add(&pending, first + i, i, 1, i / 1000);
+    assert_true(pending_bytes(&pending) < 8 * COUNT);
+    assert_true(memory_share_taken(PROMISED_TO_PENDING) > 8 * COUNT);
+    PendingEntry *entry = pending_above(&pending, 0);
+    const PendingEntry odd = {1, UINT64_MAX, UINT64_MAX, UINT32_MAX, PENDING_DELAYED};
+    assert_memory_equal(entry, &odd, sizeof odd);
+    pending_remove(&pending, entry);
+    for (uint64_t i = 0; i < COUNT; i++) {
+        const PendingEntry usual = {first + i, i, i / 1000, 1, 0};
+        entry = pending_above(&pending, 0);
+        assert_memory_equal(entry, &usual, sizeof usual);
+        pending_remove(&pending, entry);
+    }
+    assert_int_equal(pending_bytes(&pending), 0);
 }
 
 static void an_old_entry_costs_no_memory_for_those_behind_it(void **state) {
@@ -136,6 +196,10 @@ static void the_queue_keeps_order_and_takes_back(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(random_entries_agree_with_a_plain_table),
+        cmocka_unit_test_setup_teardown(packed_entries_agree_with_a_plain_table, begin_packing,
+                                        end_packing),
+        cmocka_unit_test_setup_teardown(packed_entries_are_small_and_keep_every_field,
+                                        begin_packing, end_packing),
         cmocka_unit_test(an_old_entry_costs_no_memory_for_those_behind_it),
         cmocka_unit_test(the_queue_keeps_order_and_takes_back),
     };
