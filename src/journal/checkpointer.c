@@ -255,8 +255,9 @@ void checkpointer_consider(Checkpointer *checkpointer) {
     if (head - checkpointer->considered < checkpointer_step(checkpointer) && !checkpointer->is_due)
         return;
     checkpointer->considered = head;
-    if (checkpointer->is_due || has_grown(checkpointer) || needs_space(checkpointer) ||
-        outgrows_room(checkpointer))
+    checkpointer->is_due = checkpointer->is_due || has_grown(checkpointer) ||
+                           needs_space(checkpointer) || outgrows_room(checkpointer);
+    if (checkpointer->is_due && !store_memory_postpones_checkpoint(checkpointer->store->memory))
         begin(checkpointer);
 }
 
@@ -279,7 +280,8 @@ static void answer(Checkpointer *checkpointer) {
 static void begin_asked(Checkpointer *checkpointer) {
     bool is_new = log_head(checkpointer->store->log) != checkpointer->begun_last;
     if (checkpointer->phase == PHASE_DISABLED || !is_new || is_held_back(checkpointer) ||
-        log_is_failed(checkpointer->store->log)) {
+        log_is_failed(checkpointer->store->log) ||
+        store_memory_postpones_checkpoint(checkpointer->store->memory)) {
         answer(checkpointer);
         return;
     }

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/clock.h"
+#include "io/memory_share.h"
 #include "journal/journal_private.h"
 #include "journal/raft/replica_private.h"
 
@@ -51,10 +52,11 @@ struct StoreMemory {
     AtomicCount state_bytes; /* that the next checkpoint will take, or this one has yet to take */
     AtomicCount ended;       /* the number of the last checkpoint that has ended */
     AtomicCount unused;      /* memory_trim; 0 unless memory is scarce */
+    AtomicCount reusable;    /* as much of that as the need leaves out */
 
     /* Of all[0]. */
     Timer timer;
-    bool is_trimming;
+    bool is_trimming, is_postponing;
     Reminder reminders[];
 };
 
@@ -120,6 +122,13 @@ bool journal_lacks_memory(const Journal *journal, const JournalGroup *group) {
            (group->replica && replica_has_peer_without_memory(group->replica));
 }
 
+bool journal_is_out_of_memory(const Journal *journal) {
+    const StoreMemory *memory = journal->store->memory;
+    return store_memory_state(memory) >= MEMORY_WAIT &&
+           atomic_count_get(&memory->need) + atomic_count_get(&memory->reusable) >=
+               store_memory_budget(memory).last;
+}
+
 MemoryRoom journal_memory_room(const Journal *journal) {
     const StoreMemory *memory = journal->store->memory;
     const MemoryBudget budget = store_memory_budget(memory);
@@ -158,6 +167,26 @@ void journal_note_memory_taken(Journal *journal) {
 
 /* --- checkpoints --- */
 
+/* A store may have more consumers than this server would have admitted. Their state takes half of
+ * what they are promised. Other state does not count here: a checkpoint may be what frees it. */
+bool store_memory_postpones_checkpoint(StoreMemory *memory) {
+    const uint64_t bytes = memory_share_taken(PROMISED_TO_CONSUMERS) / 2;
+    const MemoryBudget budget = store_memory_budget(memory);
+    const bool was_postponing = memory->is_postponing;
+
+    memory->is_postponing = false;
+    if (!memory->measure || bytes < budget.margin / 4)
+        return false;
+    const MemoryUse use = memory->measure();
+    memory->is_postponing = use.size + bytes > budget.last + use.cache_bytes;
+    if (memory->is_postponing && !was_postponing)
+        LOG_WARNING("checkpoints wait: there is no memory to save so many consumers",
+                    "limit_mib=%llu "
+                    "next=\"no data is lost; give the server more memory, or delete consumers\"",
+                    (unsigned long long)(use.limit >> 20));
+    return memory->is_postponing;
+}
+
 void store_memory_begin_checkpoint(StoreMemory *memory) {
     atomic_count_set(&memory->unsaved, 0);
     atomic_count_set(&memory->unsaved_bytes, 0);
@@ -185,13 +214,16 @@ static MemoryBudget measure(StoreMemory *memory, uint64_t *out_need) {
     const MemoryUse use = memory->measure();
     const MemoryBudget budget = memory_budget(use.limit);
     const uint64_t unused = atomic_count_get(&memory->unused), unused_max = budget.margin / 3;
+    const uint64_t reusable = unused < unused_max ? unused : unused_max;
     const uint64_t for_saving = memory_for_saving(atomic_count_get(&memory->unsaved));
+    const uint64_t promised =
+        memory_share_taken(PROMISED_TO_CONSUMERS) + memory_share_taken(PROMISED_TO_PENDING);
 
-    *out_need =
-        minus_or_zero(use.size, use.cache_bytes + (unused < unused_max ? unused : unused_max)) +
-        atomic_count_get(&memory->state_bytes) + atomic_count_get(&memory->unsaved_bytes) +
-        for_saving;
+    *out_need = minus_or_zero(use.size, use.cache_bytes + reusable) +
+                atomic_count_get(&memory->state_bytes) + atomic_count_get(&memory->unsaved_bytes) +
+                for_saving + promised;
     atomic_count_set(&memory->for_saving, for_saving);
+    atomic_count_set(&memory->reusable, reusable);
     atomic_count_set(&memory->limit, use.limit);
     atomic_count_set(&memory->need, *out_need);
     if (*out_need >= budget.slow)

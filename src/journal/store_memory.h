@@ -20,6 +20,9 @@ void journal_note_memory_taken(Journal *journal);
 uint64_t journal_heap_changes_max(const Journal *journal, bool has_index_file);
 /* The group's messages are refused for lack of memory, here or on its other replicas. */
 bool journal_lacks_memory(const Journal *journal, const JournalGroup *group);
+/* The need has reached the level `last`, where even what a full server admits comes to an end.
+ * This does not rely on the free memory in partly used pages. */
+bool journal_is_out_of_memory(const Journal *journal);
 /* For GroupOps.forget_expired on a follower, which frees nothing without an entry: its leader is
  * asked for one. bytes: what a snapshot in place of that entry would free; 0 if it is unknown. */
 void journal_report_expired(JournalGroup *group, uint64_t bytes);
@@ -46,6 +49,8 @@ void store_memory_end_turn(Journal *journal);
 /* In recovery, after some entries: the groups write index files if memory is short. */
 void store_memory_relieve_start(StoreMemory *memory);
 
+/* On all[0]. True: the checkpoint would end the process, so it must not begin yet. */
+bool store_memory_postpones_checkpoint(StoreMemory *memory);
 /* A checkpoint begins; one of its groups has written a state of that size; it has ended, even by
  * failing. state_bytes: what the next one will take, about. */
 void store_memory_begin_checkpoint(StoreMemory *memory);

@@ -3,6 +3,8 @@
 #include "bus/denials.h"
 #include "front/client/client_private.h"
 #include "front/client/key/key_login.h"
+#include "io/memory_use.h"
+#include "journal/memory_budget.h"
 #include "proto/grants/key_grants.h"
 #include "proto/subject.h"
 
@@ -92,6 +94,16 @@ static void warn_of_foreign_inbox(Client *client, Slice subject) {
                consumer, stream, client_quote(client, subject), stream, consumer, consumer);
 }
 
+/* It asks once for each step. So even a server without memory lets an operator's tools subscribe.
+ */
+static bool lacks_memory(const Client *client) {
+    enum { SUBSCRIPTIONS_PER_STEP = 64 };
+    if (client->subs.len == 0 || client->subs.len % SUBSCRIPTIONS_PER_STEP != 0)
+        return false;
+    const MemoryUse use = memory_use();
+    return use.size > memory_budget(use.limit).last + use.cache_bytes;
+}
+
 void client_subscribe(Client *client, const NatsOp *op) {
     if (has_too_many_tokens(client, op->subject)) {
         client_send_error(client, "Permissions Violation for Subscription to %s, too many tokens",
@@ -106,8 +118,10 @@ void client_subscribe(Client *client, const NatsOp *op) {
         refuse(client, op);
         return;
     }
-    if (client->subs.len >= client->subs_max) {
-        CLIENT_LOG(client, LOG_ERROR, "maximum subscriptions exceeded");
+    const bool is_at_max = client->subs.len >= client->subs_max;
+    if (is_at_max || lacks_memory(client)) {
+        CLIENT_LOG(client, LOG_ERROR, "maximum subscriptions exceeded%s",
+                   is_at_max ? "" : ": the server's memory is full");
         client_send_error(client, "maximum subscriptions exceeded");
         return;
     }

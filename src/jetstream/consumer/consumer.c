@@ -1,5 +1,6 @@
 #include "jetstream/consumer/consumer.h"
 
+#include "jetstream/consumer/consumer_memory.h"
 #include "jetstream/consumer/initial_list.h"
 
 #include "io/clock.h"
@@ -181,6 +182,7 @@ static Consumer *new_outside_set(ConsumerSet *set, const ConsumerConfig *config,
     consumer->options = options;
     consumer->filters = consumer_filters_new(config);
     make_parts(consumer, config);
+    consumer_memory_promise(consumer);
     return consumer;
 }
 
@@ -319,6 +321,7 @@ void consumer_free(Consumer *consumer) {
     initial_free(consumer);
     consumer_forget_acks(consumer);
     mem_free(consumer->acks);
+    consumer_memory_release(consumer);
     consumer_options_release(&consumer->set->options, consumer->options);
     consumer_filters_free(consumer->filters);
     mem_free(consumer->stub);

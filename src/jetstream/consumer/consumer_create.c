@@ -7,6 +7,7 @@
 #include "jetstream/config/pattern_clash.h"
 #include "jetstream/config/settings.h"
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/consumer/consumer_memory.h"
 #include "jetstream/consumer/consumer_owner.h"
 #include "jetstream/consumer/consumer_put.h"
 #include "jetstream/consumer/consumer_tier.h"
@@ -192,6 +193,8 @@ static ApiError check_new(ConsumerSet *set, const ConsumerDraft *draft) {
     const StreamConfig *stream = set->stream->config;
     if (draft->action == CONSUMER_UPDATE)
         return api_error(JSConsumerDoesNotExist);
+    if (!consumer_memory_admits(set, draft->config))
+        return api_error_no_memory();
     if (!is_counted(draft->config) ||
         draft->call->stage == API_FOR_HOST) /* the leader has counted */
         return API_OK;

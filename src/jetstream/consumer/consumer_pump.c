@@ -4,6 +4,7 @@
 #include "io/clock.h"
 #include "io/deferred.h"
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/consumer/consumer_memory.h"
 #include "jetstream/consumer/hosting_private.h"
 #include "jetstream/consumer/listing.h"
 #include "jetstream/consumer/pacing.h"
@@ -379,7 +380,7 @@ static bool pump_one(Consumer *consumer, size_t *bytes, bool *is_empty) {
     PendingEntry *entry = NULL;
     Status status = next_again(consumer, &msg, &entry);
     if (status == ERR_NOT_FOUND) {
-        if (consumer->num_pending > 0 && is_stalled(consumer))
+        if (consumer->num_pending > 0 && (is_stalled(consumer) || consumer_memory_stalls(consumer)))
             return false;
         status = next_new(consumer, &msg);
         if (status == OK && look_ahead(consumer, msg.seq) == ERR_AGAIN) {
@@ -489,7 +490,7 @@ bool consumer_offer(Consumer *consumer, const StoredMsg *msg, bool may_send_now)
         consumer_pump_soon(consumer);
     } else if (!may_send_now) {
         defer(consumer);
-    } else if (!is_stalled(consumer)) {
+    } else if (!is_stalled(consumer) && !consumer_memory_stalls(consumer)) {
         has_tried = try_to_send(consumer, msg);
     }
     consumer_note_lagging(consumer);

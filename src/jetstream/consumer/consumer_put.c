@@ -9,6 +9,7 @@
 #include "jetstream/consumer/listing.h"
 #include "jetstream/consumer/start_search.h"
 #include "journal/raft/replica.h"
+#include "journal/store_memory.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
 
@@ -42,6 +43,7 @@ static void reply_created(Consumer *consumer, ApiCall *call) {
 void consumer_set_install(ConsumerSet *set, const ConsumerConfig *config,
                           const ConsumerCreation *creation, ApiCall *call) {
     Consumer *consumer = consumer_new(set, config, creation);
+    journal_note_memory_taken(set->stream->js->journal);
     if (!set->is_started)
         return;
     consumer_resume_after_jump(consumer);
@@ -255,6 +257,8 @@ void consumer_set_apply_put(ConsumerSet *set, const Record *record, ApiCall *cal
             api_reply_error(call, api_error(JSInsufficientResourcesErr));
     } else {
         apply_put(set, record->subject, &put, call, is_recovery);
+        if (put.kind == PUT_CREATE && consumer_set_decides(set))
+            journal_count_state(set->stream->js->journal, record->payload.len);
     }
     if (!is_parsed)
         consumer_config_free(put.config);

@@ -14,6 +14,7 @@ jetstream_sources += files(
   'consumer_delta.c',
   'consumer_info.c',
   'consumer_limits.c',
+  'consumer_memory.c',
   'consumer_options.c',
   'consumer_owner.c',
   'consumer_pump.c',
@@ -52,6 +53,7 @@ jetstream_tests += files(
 )
 world_tests += files(
   'consumer_inactive_test.c',
+  'consumer_memory_test.c',
   'consumer_model_test.c',
   'consumer_replay_test.c',
   'consumer_test.c',

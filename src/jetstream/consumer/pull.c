@@ -3,6 +3,7 @@
 #include "base/arith.h"
 #include "io/clock.h"
 #include "io/deferred.h"
+#include "jetstream/consumer/consumer_memory.h"
 #include "jetstream/consumer/priority.h"
 #include "proto/headers.h"
 #include "proto/timefmt.h"
@@ -382,7 +383,8 @@ static bool is_turned_away(Consumer *consumer, Slice inbox, const PullBody *body
     Pull *pull = consumer->pull;
     uint64_t available = consumer->num_pending + (consumer->acks ? consumer->acks->queued : 0);
     int64_t max_waiting = consumer_config(consumer)->max_waiting;
-    if (max_waiting > 0 && pull->count >= (size_t)max_waiting) {
+    if ((max_waiting > 0 && pull->count >= (size_t)max_waiting) ||
+        consumer_memory_limits_pulls(consumer, pull->count)) {
         if (body->no_wait)
             refuse(consumer, inbox, "404 No Messages");
         else if (body->heartbeat_ns <= 0)

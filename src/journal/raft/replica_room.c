@@ -70,6 +70,16 @@ static bool has_messages(const Replica *replica) {
     return false;
 }
 
+static bool has_consumer_entries(const Replica *replica) {
+    for (size_t i = 0; i < replica->received.len; i++) {
+        Record record;
+        if (record_parse_trusted(replica->received.at[i], &record, &(size_t){0}) == OK &&
+            (record.type == RECORD_CONSUMER_PUT || record.type == RECORD_CONSUMER_STATE))
+            return true;
+    }
+    return false;
+}
+
 static bool is_another(const Replica *replica, uint64_t member, uint64_t bytes) {
     (void)bytes;
     return member != replica->id;
@@ -77,17 +87,24 @@ static bool is_another(const Replica *replica, uint64_t member, uint64_t bytes) 
 
 static bool is_needed(const Replica *replica) {
     return !has_majority(replica, is_another, 0) ||
-           (!replica_is_full_and_behind(replica) &&
+           (replica->contact.commit <= replica_tail_last(&replica->tail) &&
             replica->journal->home->now_ns - replica->full_since_ns >= NEEDED_AFTER_NS);
 }
 
+/* The entries of consumers also free memory, and a leader keeps them few when a majority is full.
+ * So a follower drops them only as its last resort, and never if it is needed. */
 static bool lacks_memory(Replica *replica) {
     const StoreMemory *memory = replica->journal->store->memory;
-    if (!store_memory_stops_follower(memory, false) || !has_messages(replica))
+    if (!store_memory_stops_follower(memory, false))
+        return false;
+    const bool is_for_messages = has_messages(replica);
+    if (!is_for_messages &&
+        !(journal_is_out_of_memory(replica->journal) && has_consumer_entries(replica)))
         return false;
     if (!replica->full_since_ns)
         replica->full_since_ns = replica->journal->home->now_ns;
-    return store_memory_stops_follower(memory, is_needed(replica));
+    return is_for_messages ? store_memory_stops_follower(memory, is_needed(replica))
+                           : !is_needed(replica);
 }
 
 void journal_report_expired(JournalGroup *group, uint64_t bytes) {
