@@ -217,12 +217,19 @@ struct ConsumerSet {
 void consumer_save_early(Consumer *consumer);
 /* consumer_archiving.c: the same for the archives that are being written. */
 void consumer_archive_early(Consumer *consumer);
-/* Before what is saved or archived of it changes. */
+/* Before what is saved or archived of it changes. A pointer to a pending entry stays good. */
 static inline void consumer_will_change(Consumer *consumer) {
-    if (__builtin_expect(consumer->set->saving != NULL, 0))
+    const ConsumerSet *set = consumer->set;
+    if (__builtin_expect(set->saving == NULL && list_is_empty(&set->archivings), 1))
+        return;
+    if (consumer->acks)
+        pending_pin(&consumer->acks->pending);
+    if (set->saving)
         consumer_save_early(consumer);
-    if (__builtin_expect(!list_is_empty(&consumer->set->archivings), 0))
+    if (!list_is_empty(&set->archivings))
         consumer_archive_early(consumer);
+    if (consumer->acks)
+        pending_unpin(&consumer->acks->pending);
 }
 
 /* What its consumers have done with decides what the stream keeps. */

@@ -131,6 +131,36 @@ static void few_pulls_wait_without_any_memory(void **state) {
     assert_non_null(strstr(world_ask("$JS.API.CONSUMER.MSG.NEXT.S.C", "1"), "Exceeded MaxWaiting"));
 }
 
+static MemoryUse nothing_is_free(void) {
+    return (MemoryUse){0};
+}
+
+/* The redelivery saves the consumer first, which opens and packs all its blocks. */
+static void a_packed_entry_is_redelivered_during_a_checkpoint(void **state) {
+    (void)state;
+    enum { MORE = 600 };
+    Buf saved = {0};
+
+    memory_shares_begin(nothing_is_free);
+    memory_share_take(SHARE_OPEN_PENDING, memory_share());
+    for (unsigned i = 0; i < MORE; i++)
+        world_tell("S", "", "m");
+    assert_true(creates("S", "durable_name", "C"));
+    const size_t first = world.got_count;
+    assert_int_equal(tell("$JS.API.CONSUMER.MSG.NEXT.S.C", "_INBOX.c", "1000"), MESSAGES + MORE);
+    ConsumerSet *set = world_find_stream("S")->serving;
+    Consumer *consumer = consumer_set_find(set, LIT("C"));
+    consumer_queue(consumer, pending_find(&consumer->acks->pending, 1));
+    consumer_set_save_begin(set, &saved);
+    consumer_pump(consumer);
+    consumer_set_save_end(set, NULL);
+    world_step(20);
+    assert_int_equal(world.got_count - first, MESSAGES + MORE + 1);
+    assert_int_equal(pending_find(&consumer->acks->pending, 1)->deliveries, 2);
+    memory_share_give(SHARE_OPEN_PENDING, memory_share());
+    memory_shares_begin(NULL);
+}
+
 static void a_checkpoint_waits_while_the_consumers_do_not_fit(void **state) {
     (void)state;
     enum { MANY_BYTES = 80 << 20 };
@@ -154,6 +184,7 @@ int main(void) {
         TEST(a_full_server_refuses_durable_consumers_before_readers),
         TEST(a_work_queue_is_drained_without_any_memory),
         TEST(few_pulls_wait_without_any_memory),
+        TEST(a_packed_entry_is_redelivered_during_a_checkpoint),
         TEST(a_checkpoint_waits_while_the_consumers_do_not_fit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -158,7 +158,8 @@ static bool is_much_open(void) {
     return memory_share_taken(SHARE_OPEN_PENDING) > memory_share() / OPEN_SHARE;
 }
 
-/* Makes it the most recent block. The one that thereby ceases to be recent may be packed. */
+/* Makes it the most recent block. The one that thereby ceases to be recent may be packed. While
+ * they are pinned, only the last place among the recent ones changes. */
 static PendingBlock *open_block(Pending *pending, uint32_t index) {
     uint32_t *recent = pending->recent;
     size_t at = 0;
@@ -172,8 +173,9 @@ static PendingBlock *open_block(Pending *pending, uint32_t index) {
         if (oldest->count && is_much_open())
             pack(oldest);
     }
-    memmove(recent + 1, recent, at * sizeof *recent);
-    recent[0] = index + 1;
+    for (; at > 0 && !pending->is_pinned; at--)
+        recent[at] = recent[at - 1];
+    recent[at] = index + 1;
     if (pending->blocks[index].packed_len)
         unpack(&pending->blocks[index]);
     return &pending->blocks[index];

@@ -6,7 +6,7 @@
  * an entry to about 6.
  *
  * So a pointer to an entry is good until the next pending_add, or until two other entries of the
- * same Pending have been looked up. */
+ * same Pending have been looked up. Look-ups between pending_pin and pending_unpin do not count. */
 #pragma once
 
 #include <stdbool.h>
@@ -40,7 +40,8 @@ typedef struct Pending {
     PendingBlock *blocks;
     uint32_t first, len, cap;               /* the blocks before first are empty */
     uint32_t recent[PENDING_RECENT_BLOCKS]; /* 1 + the index of those used last, which are open */
-    size_t count;                           /* without holes */
+    bool is_pinned;
+    size_t count; /* without holes */
 } Pending;
 
 void pending_done(Pending *pending);
@@ -53,6 +54,14 @@ PendingEntry *pending_find(const Pending *pending, uint64_t sseq);
 void pending_remove(Pending *pending, PendingEntry *entry);
 /* Not delayed any more. */
 void pending_set_due(Pending *pending, PendingEntry *entry, uint64_t due_ns);
+
+/* Around a walk over all entries, while a caller may have a pointer to one. They do not nest. */
+static inline void pending_pin(Pending *pending) {
+    pending->is_pinned = true;
+}
+static inline void pending_unpin(Pending *pending) {
+    pending->is_pinned = false;
+}
 
 /* The lowest entry with a sequence above sseq, or NULL: pending_above(p, 0) is the first. */
 PendingEntry *pending_above(const Pending *pending, uint64_t sseq);
