@@ -1,5 +1,6 @@
 """The table of what can grow a server (docs/internals/memory.md). Each source runs on three servers
-with little memory, one of which leads: once when they are full already, and once before a start."""
+with little memory, one of which leads: once when they are full already, and once before a start.
+New keys and message ids have the tests in memory_rule_tests.py."""
 
 import collections
 import contextlib
@@ -84,7 +85,7 @@ def leave_pulls_waiting(cluster):
         for n in range(200):
             wire.send(pub(f"$JS.API.CONSUMER.MSG.NEXT.S.d{n}", b"1", reply=inbox) * 500)
             wire.send("PING\r\n")
-            if sum(b" 409 " in line for line in lines_before_pong(wire)) and n % 10 == 9:
+            if any(b" 409 " in line for line in lines_before_pong(wire)) and n % 10 == 9:
                 break
 
 
@@ -122,6 +123,8 @@ def leave_values_unfinished(cluster):
             for socket in ready:
                 try:
                     sent[socket] += socket.send(text[sent[socket] :][: 1 << 16])
+                except BlockingIOError:
+                    continue
                 except ConnectionError:  # it has stalled for long
                     sent[socket] = len(text)
                 if sent[socket] == len(text):
@@ -158,10 +161,6 @@ def publish_to_stalled_subscribers(cluster):
         writer.flush()
 
 
-def publish_with_ids(cluster):
-    pour(cluster["n2"], (pub("S.a", b"", f"Nats-Msg-Id: {n:x<4000}") for n in range(50_000)), 200)
-
-
 SOURCES = (
     Source("pending acks", fetch_without_acks, lambda cluster: add_devices(cluster, 20_000)),
     Source("waiting pulls", leave_pulls_waiting, add_devices),
@@ -172,7 +171,6 @@ SOURCES = (
     Source("open batches", leave_batches_open, stream={"allow_atomic": True}),
     Source("large values for many keys", put_large_values),
     Source("stalled subscribers", publish_to_stalled_subscribers),
-    Source("message ids", publish_with_ids, stream={"duplicate_window": HOUR}),
 )
 
 
