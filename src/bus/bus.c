@@ -136,14 +136,8 @@ static inline Sub *sub_new(Account *account, Port *port, Slice subject, Slice qu
 
 /* See account_unrouted. */
 static bool is_unrouted(const Sub *sub) {
-    if (!(sub->flags & SUB_LINKED))
-        return sub->port->ops->is_unrouted;
-    return (sub->flags & SUB_LOCAL) || sub->port->ops->kind == PORT_HUB;
-}
-
-static bool is_told_to_workers(const Sub *sub) {
-    return !(sub->flags & SUB_LOCAL) && !sub->is_withdrawn &&
-           (sub->flags & SUB_LINKED || !sub->port->ops->is_untold);
+    return (sub->flags & SUB_LINKED) &&
+           ((sub->flags & SUB_LOCAL) || sub->port->ops->kind == PORT_HUB);
 }
 
 /* Tells other workers, watches and taps that its members change. */
@@ -154,7 +148,7 @@ static inline void announce(Account *account, const Sub *sub, uint32_t before, u
         watches_tell_of_stream(account);
     if (is_unrouted(sub))
         account_count_unrouted(account, sub_subject(sub), sub_queue(sub), delta);
-    if (is_told_to_workers(sub))
+    if (!(sub->flags & SUB_LOCAL))
         exchange_send_interest(account, sub_subject(sub), sub_queue(sub), sub_denials(sub), delta,
                                is_unrouted(sub));
     watches_tell_of(sub, before, after);
@@ -234,18 +228,6 @@ void sub_set_members(Sub *sub, uint32_t members) {
     announce(account, sub, before, members);
 }
 
-void sub_set_withdrawn(Sub *sub, bool is_withdrawn) {
-    ASSERT_HOME(sub->port);
-    const int64_t was_told = is_told_to_workers(sub);
-    sub->is_withdrawn = is_withdrawn;
-    const int64_t delta = (is_told_to_workers(sub) - was_told) * sub_members(sub);
-    if (delta == 0)
-        return;
-    worker_spend(sub->port->home, WORKER_BUDGET / SUBS_PER_TURN);
-    exchange_send_interest(sub_account(sub), sub_subject(sub), sub_queue(sub), sub_denials(sub),
-                           delta, is_unrouted(sub));
-}
-
 Account *sub_account(const Sub *sub) {
     return bus_account(sub->port->home->bus, sub->account_index);
 }
@@ -303,7 +285,7 @@ static void set_filtered(Sub *sub, bool is_filtered) {
     Shared *before = sub_denials(sub);
     sub->flags ^= SUB_FILTERED;
     worker_spend(sub->port->home, 2 * WORKER_BUDGET / SUBS_PER_TURN);
-    if (is_told_to_workers(sub)) {
+    if (!(sub->flags & SUB_LOCAL)) {
         Account *account = sub_account(sub);
         Slice subject = sub_subject(sub), queue = sub_queue(sub);
         exchange_send_interest(account, subject, queue, sub_denials(sub), 1, false);

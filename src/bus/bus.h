@@ -141,8 +141,6 @@ typedef struct PortOps {
     /* Not NULL for a PORT_PEER of another cluster: the name of that cluster, and the round trip
      * time to the server. */
     Slice (*gateway)(const Port *port, uint64_t *out_rtt_ns);
-    bool is_unrouted; /* the other servers of the cluster are not told of its subscriptions */
-    bool is_untold;   /* nor are the other workers; it still gets what they have mailed */
 } PortOps;
 
 struct Port {
@@ -184,9 +182,8 @@ struct Sub {
     uint32_t account_index; /* private: see sub_account */
     uint16_t cookie;        /* the port's own use */
     uint16_t subject_len, queue_len, sid_len;
-    uint8_t flags;     /* private */
-    bool is_withdrawn; /* see sub_set_withdrawn */
-    char text[];       /* subject, queue, sid */
+    uint8_t flags; /* private */
+    char text[];   /* subject, queue, sid */
 };
 
 static inline Slice sub_subject(const Sub *sub) {
@@ -245,9 +242,6 @@ Sub *sub_add_group(Account *account, Port *port, Slice subject, Slice name, Slic
                    uint32_t members);
 /* Other members of it. */
 void sub_set_members(Sub *sub, uint32_t members);
-/* Other workers mail nothing more for a withdrawn subscription, but it gets what they have mailed,
- * and what is published on its own. */
-void sub_set_withdrawn(Sub *sub, bool is_withdrawn);
 /* Frees sub; inside deliver too: nothing is delivered to it any more. */
 void sub_remove(Sub *sub);
 /* The same when a link between servers is lost: the subscriber may still be there. */

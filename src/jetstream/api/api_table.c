@@ -18,8 +18,8 @@
 
 /* A verb comes before any verb that is a prefix of it. */
 static const ApiEndpoint endpoints[] = {
-    {LIT("HW.TXN"), 0, 0, API_BODY_REQUIRED, API_ANYWHERE, API_WRITES,
-     LIT("hw_transaction_response"), NO_FIELDS, txn_on_request},
+    {LIT("HW.TXN"), 0, 0, API_BODY_REQUIRED, API_ANYWHERE, 0, LIT("hw_transaction_response"),
+     NO_FIELDS, txn_on_request},
     {LIT("INFO"), 0, 0, API_BODY_FREE, API_CATALOG, API_OF_ACCOUNT | API_READS,
      LIT("account_info_response"), NO_FIELDS, catalog_on_account_info},
     {LIT("STREAM.CREATE"), 1, 1, API_BODY_FREE, API_CATALOG, API_HAS_CONFIG,
@@ -75,8 +75,8 @@ static const ApiEndpoint endpoints[] = {
      LIT("hw_keys_response"), NO_FIELDS, api_on_hw_keys},
     {LIT("HW.OBJECT.GET"), 1, 1, API_BODY_FREE, API_ANYWHERE, API_QUIET,
      LIT("hw_object_get_response"), NO_FIELDS, api_on_hw_object_get},
-    {LIT("HW.TOUCH"), 1, 1, API_BODY_REQUIRED, API_STREAM, API_QUIET | API_WRITES,
-     LIT("hw_touch_response"), NO_FIELDS, api_on_hw_touch},
+    {LIT("HW.TOUCH"), 1, 1, API_BODY_REQUIRED, API_STREAM, API_QUIET, LIT("hw_touch_response"),
+     NO_FIELDS, api_on_hw_touch},
     {LIT("HW.S3KEY.CREATE"), 0, 0, API_BODY_FREE, API_ANYWHERE, API_OF_ACCOUNT | API_BODY_FIRST,
      LIT("hw_s3key_create_response"), NO_FIELDS, key_api_on_create},
     {LIT("HW.S3KEY.LIST"), 0, 0, API_BODY_FREE, API_ANYWHERE,

@@ -33,9 +33,8 @@ enum {
     API_BY_CONSUMER = 64, /* the handler says everything, since nats-server's consumer does */
     API_INITIATED = 128,  /* success is called "initiated" */
     API_OF_ACCOUNT = 256, /* any account may ask, the system account too */
-    API_WRITES = 512,   /* its body names subjects that are written: the client needs permission */
-    API_NO_JSON = 1024, /* api/plain_call.h: every error is "no responders" */
-    API_READS = 2048,   /* no change and one answer: it may be sent again (remote_reads.h) */
+    API_NO_JSON = 1024,   /* api/plain_call.h: every error is "no responders" */
+    API_READS = 2048,     /* no change and one answer: it may be sent again (remote_reads.h) */
     API_NAMES_ACCOUNT = 4096, /* of API_SYSTEM; the account that its subject names may ask too */
     API_HAS_CONFIG = 8192,    /* in its body, so it costs more of the turn's budget */
     /* A read replica in the client's cluster answers it (catalog/route/read_route.h): */
