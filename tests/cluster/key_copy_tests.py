@@ -119,6 +119,32 @@ def no_republish_or_delivery_of_a_keys_message_removes_other_subjects(context):
                 ask(admin, f"STREAM.DELETE.{name}", wanted=lambda answer: answer.get("error", {}).get("err_code") in (None, 10059))
 
 
+def fire(admin, wire, way, data):
+    way(wire, data, {"Nats-Schedule": "@at 2001-01-01T00:00:00Z", "Nats-Schedule-Target": "own.run"})
+    until_copied(admin, "OWN", "own.run", data)
+
+
+@test(only_ours=True)
+def the_message_that_a_keys_schedule_fires_ends_no_schedule_of_another_stream(context):
+    numbers, their_schedule = itertools.count(), SCHEDULE | {"Nats-Expected-Stream": "COPY"}
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as admin, log_in(cluster["n2"], shop_key(cluster)) as wire:
+        # The transform gives a schedule of COPY the subject that the key's schedule has in OWN.
+        create(admin, "COPY", subjects=["copy.>", "theirs"], allow_msg_schedules=True, subject_transform={"src": "theirs", "dest": "own.a"})
+        create(admin, "OWN", subjects=["own.>"], allow_msg_schedules=True, republish={"src": "own.>", "dest": "copy.>"})
+        store(admin, "theirs", "theirs", their_schedule)
+        until_arrived(admin, wire, numbers)
+        for way in WAYS:
+            fire(admin, wire, way, f"message {next(numbers)}")
+            until_arrived(admin, wire, numbers)
+            until(lambda: "own.a" not in subjects(admin, "OWN"), "the schedule to end in its own stream")
+            assert "own.a" in subjects(admin, "COPY"), way
+
+        # The message of a user's schedule has the same headers as in nats-server.
+        fire(admin, admin, publish, "of a user")
+        last = ask(admin, "STREAM.MSG.GET.OWN", {"last_by_subj": "own.run"})["message"]
+        assert b"Nats-Expected-Stream" not in base64.b64decode(last["hdrs"])
+
+
 @test(only_ours=True)
 def no_transform_makes_the_rollup_of_one_subject_cover_others(context):
     split = {"src": "own.*", "dest": "copy.{{split(1,-)}}"}

@@ -60,6 +60,10 @@ bool restriction_removes_other_subjects(Slice headers) {
     return header_get(headers, SCHEDULER, &(Slice){0}) || rolls_up_all(headers);
 }
 
+bool restriction_is_schedule(Slice headers) {
+    return header_get(headers, LIT("Nats-Schedule"), &(Slice){0});
+}
+
 bool restriction_is_removing_header(Slice headers, Slice name) {
     return slice_equal(name, SCHEDULER) || slice_equal(name, LIT("Nats-Schedule-Next")) ||
            (slice_equal(name, ROLLUP) && rolls_up_all(headers));

@@ -47,6 +47,9 @@ Slice restriction_check_expected(Worker *home, Slice value, Slice stream);
 
 /* Whether a message with these headers removes messages of other subjects than its own. */
 bool restriction_removes_other_subjects(Slice headers);
+/* The message that a schedule fires has such headers. So a key's schedule has RESTRICT_TO_HERE too,
+ * and passes it on to that message. */
+bool restriction_is_schedule(Slice headers);
 /* Whether the line of that name in headers takes part in such a removal. */
 bool restriction_is_removing_header(Slice headers, Slice name);
 /* Whether headers has RESTRICT_TO_HERE. */

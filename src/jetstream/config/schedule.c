@@ -95,7 +95,7 @@ static bool is_dropped(Slice name, void *cookie) {
            slice_starts_with(name, LIT("Nats-Schedule-")) ||
            slice_starts_with(name, LIT("Nats-Expected-")) ||
            slice_equal(name, LIT("Nats-Msg-Id")) || slice_equal(name, LIT("Nats-TTL")) ||
-           slice_equal(name, LIT("Nats-Rollup"));
+           slice_equal(name, LIT("Nats-Rollup")) || slice_equal(name, LIT("HW-Only-Here"));
 }
 
 void schedule_write_headers(Buf *out, Slice from, const ScheduleAsk *ask, Slice scheduler,

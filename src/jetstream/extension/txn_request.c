@@ -194,7 +194,8 @@ bool txn_request_read(ApiCall *call, Arena *arena, TxnRequest *out_request) {
         *op = (TxnOp){.number = i};
         const char *wrong = read_op(arena, &body.ops[i], op, &request.streams[i]);
         if (!wrong && restriction_is_confined(call->headers) &&
-            restriction_removes_other_subjects(op->headers))
+            (restriction_removes_other_subjects(op->headers) ||
+             restriction_is_schedule(op->headers)))
             op->headers = restriction_confine(arena, op->headers, request.streams[i]);
         bytes += op->subject.len + op->headers.len + op->payload.len + RECORD_HEADER_BYTES;
         if (!wrong && bytes > TXN_BYTES_MAX)

@@ -200,6 +200,8 @@ bool key_check_headers(KeyPublish *publish) {
         key_set_header(publish, RESTRICT_TO_HERE, LIT("1"));
         if (stream.len)
             return expect_stream(publish, expected.len ? expected : stream);
+    } else if (restriction_is_schedule(headers)) {
+        key_set_header(publish, RESTRICT_TO_HERE, LIT("1"));
     }
     return publish->stream_access == 0 || restrict_to_streams(publish);
 }

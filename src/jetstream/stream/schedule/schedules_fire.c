@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/sort.h"
 #include "io/clock.h"
+#include "jetstream/call/restriction.h"
 #include "jetstream/config/audit.h"
 #include "jetstream/config/schedule.h"
 #include "jetstream/index/packed.h"
@@ -122,10 +123,13 @@ static bool propose(Stream *stream, ActiveSchedule *active, const StoredMsg *sch
         author_text_of_headers(schedule_msg->headers, &author);
     Buf headers = {0};
     schedule_write_headers(&headers, from->headers, ask, schedule_msg->subject, &schedule, next_ns);
+    Slice block = buf_slice(&headers);
+    if (restriction_is_confined(schedule_msg->headers))
+        block = restriction_confine(stream->group.home->turn, block, stream_name(stream));
     Record message = {.type = RECORD_PUBLISH,
                       .flags = RECORD_FIRED,
                       .subject = ask->target,
-                      .headers = stream_add_author(stream, buf_slice(&headers), &author),
+                      .headers = stream_add_author(stream, block, &author),
                       .payload = from->payload};
     if (may_store(stream, active, &message))
         append_fired(stream, active->seq, next_ns, &message);
