@@ -106,24 +106,49 @@ def a_revocation_does_not_count_on_a_server_whose_setting_is_unknown(context):
         assert done.returncode == 1 and "n3 has not confirmed it. If it is running, it may still accept" in done.stdout, done
 
 
+def remove_while_silent(cluster):
+    """n3 knows the key "old", and not the key "new"."""
+    n1, n3 = cluster["n1"], cluster["n3"]
+    assert_logins([n3], [key(n1, "create old --sub a")], [])
+    n3.kill()
+    until(lambda: [each["state"] for each in n1.get("/clusterz")["cluster"]["servers"] if each["name"] == "n3"] == ["offline"])
+    with n1.wire(**SYSTEM) as system:
+        ask(system, "SERVER.REMOVE", {"peer": "n3"}, lambda answer: answer.get("error", {}).get("err_code") == 10044)
+    key(n1, "create new --sub a")
+
+
+def start_from_checkpoints(members):
+    for member in members:
+        member.stop()
+    for member in members:
+        member.start()
+    administer(members[0], "HW.S3KEY.LIST", {})
+
+
+def assert_names_n3(member):
+    done = run_key(member, "rotate old --keep 0")
+    assert done.returncode == 1 and "n3 has not confirmed" in done.stderr and "give-up --lost-server n3" in done.stderr, done
+
+
+@test(only_ours=True)
+def below_level_13_no_checkpoint_says_that_a_server_was_removed_while_silent(context):
+    with healthy_cluster(context.binary, room=f"{WITHOUT_QUORUM}, max_cluster_level: 12") as cluster:
+        n1, n2, _ = cluster
+        until_level(n1, 12)
+        remove_while_silent(cluster)
+        assert_names_n3(n1)
+        start_from_checkpoints([n1, n2])
+        assert "n3" not in key(n1, "revoke old")["unconfirmed"]
+
+
 @test(only_ours=True)
 def changes_of_keys_name_a_server_that_was_removed_while_silent_until_it_is_given_up(context):
     with healthy_cluster(context.binary, room=WITHOUT_QUORUM) as cluster:
-        n1, n2, n3 = cluster
-        until_level(n1, 11)
-        assert_logins([n3], [key(n1, "create old --sub a")], [])
-        n3.kill()
-        until(lambda: [each["state"] for each in n1.get("/clusterz")["cluster"]["servers"] if each["name"] == "n3"] == ["offline"])
-        with n1.wire(**SYSTEM) as system:
-            ask(system, "SERVER.REMOVE", {"peer": "n3"}, lambda answer: answer.get("error", {}).get("err_code") == 10044)
-        key(n1, "create new --sub a")
-        for member in n1, n2:  # they read the removal from a checkpoint
-            member.stop()
-        for member in n1, n2:
-            member.start()
-        administer(n1, "HW.S3KEY.LIST", {})
-        done = run_key(n1, "rotate old --keep 0")
-        assert done.returncode == 1 and "n3 has not confirmed" in done.stderr and "give-up --lost-server n3" in done.stderr, done
+        n1, n2, _ = cluster
+        until_level(n1, 13)
+        remove_while_silent(cluster)
+        start_from_checkpoints([n1, n2])
+        assert_names_n3(n1)
         assert key(n1, "revoke new")["unconfirmed"] == []
         as_operator(n1, "give-up", "--lost-server", "n3", "--force")
         assert key(n1, "revoke old")["unconfirmed"] == []

@@ -293,7 +293,7 @@ bool members_has_tag(const Members *members, uint32_t number, Slice tag) {
 enum {
     SEAT_GIVEN_UP = 1,
     SEAT_EVACUATED = 2, /* from INTEGRITY_LEVEL on */
-    SEAT_UNAWARE = 4,   /* request has Member.removed_unaware_ns; older releases ignore both */
+    SEAT_UNAWARE = 4,   /* from CAPACITY_LEVEL on; i64 Member.removed_unaware_ns follows */
 };
 
 typedef struct __attribute__((packed)) SavedSeat {
@@ -318,13 +318,15 @@ void members_save(const Members *members, Buf *out) {
     }
     for (size_t i = 0; i < members->all.len; i++) {
         const Member *member = &members->all.at[i];
+        const bool is_unaware =
+            member->removed_unaware_ns && members_committed_level(members) >= CAPACITY_LEVEL;
         const uint8_t flags = (member->is_given_up ? SEAT_GIVEN_UP : 0) |
                               (member->is_evacuated ? SEAT_EVACUATED : 0) |
-                              (member->removed_unaware_ns ? SEAT_UNAWARE : 0);
-        const SavedSeat saved = {member->level, flags, member->seat,
-                                 flags & SEAT_UNAWARE ? (uint64_t)member->removed_unaware_ns
-                                                      : member->seat_request};
+                              (is_unaware ? SEAT_UNAWARE : 0);
+        const SavedSeat saved = {member->level, flags, member->seat, member->seat_request};
         buf_append_bytes(out, &saved, sizeof saved);
+        if (is_unaware)
+            bytes_append_u64(out, (uint64_t)member->removed_unaware_ns);
     }
 }
 
@@ -367,8 +369,10 @@ Status members_load(Members *members, Slice *from) {
         member->is_given_up = saved.flags & SEAT_GIVEN_UP;
         member->is_evacuated = saved.flags & SEAT_EVACUATED;
         member->seat = saved.seat;
-        member->seat_request = saved.flags & SEAT_UNAWARE ? 0 : saved.request;
-        member->removed_unaware_ns = saved.flags & SEAT_UNAWARE ? (int64_t)saved.request : 0;
+        member->seat_request = saved.request;
+        member->removed_unaware_ns = 0;
+        if (saved.flags & SEAT_UNAWARE)
+            is_whole = cut(from, &member->removed_unaware_ns, sizeof member->removed_unaware_ns);
         member_share_level(member);
     }
     vec_done(&numbers);
