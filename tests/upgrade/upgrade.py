@@ -38,6 +38,7 @@ rotated-grants-killed, key-rotated-grants-killed (the same with several old secr
 deletes-killed, key-deletes-killed (deletes in the log that passed max_bytes),
 leases-killed, key-leases-killed (streams that keep their leases beyond max_msgs, by the checkpoint and by the log),
 ids-killed, key-ids-killed (an expiry that forgets message ids, in the log),
+touches-killed, key-touches-killed (steps back of the clock have moved touches, before the checkpoint and behind it),
 hole-killed, key-hole-killed, v030-hole-killed (the check zeroes a part of the log, with and without notes of outcomes),
 cluster-evacuated, key-cluster-evacuated (evacuated servers, in the checkpoint and behind it),
 cluster-jumped, key-cluster-jumped (restored at level 11: jumps in checkpoints, index files and the log),
@@ -73,6 +74,7 @@ import readers_store  # noqa: E402
 import regions_store  # noqa: E402
 import removed_store  # noqa: E402
 import s3_store  # noqa: E402
+import touches_store  # noqa: E402
 import versions_store  # noqa: E402
 import runner  # noqa: E402
 from server import Server, until  # noqa: E402
@@ -552,6 +554,11 @@ def make_ids(binary, name):
         pack(name, folder, ids_store.make(binary, name, f"{folder}/store"))
 
 
+def make_touches(binary, name):
+    with tempfile.TemporaryDirectory() as folder:
+        pack(name, folder, touches_store.make(binary, name, f"{folder}/store"))
+
+
 def make_leases(binary, name):
     with tempfile.TemporaryDirectory() as folder:
         pack(name, folder, leases_store.make(binary, name, f"{folder}/store"))
@@ -692,6 +699,8 @@ def check_fixture(binary, file):
         wrong = deletes_store.check(binary, f"{FIXTURES}/{file}")
     elif "-ids-" in name:
         wrong = ids_store.check(binary, f"{FIXTURES}/{file}")
+    elif "-touches-" in name:
+        wrong = touches_store.check(binary, f"{FIXTURES}/{file}")
     elif "-leases-" in name:
         wrong = leases_store.check(binary, f"{FIXTURES}/{file}")
     elif "-hole-" in name:
@@ -711,6 +720,7 @@ def main():
     if options.make:
         maker = make_cluster if "-cluster-" in options.make else make_target if options.make.endswith("-target") else make
         maker = make_grants if "-grants-" in options.make else maker
+        maker = make_touches if "-touches-" in options.make else maker
         maker = make_leases if "-leases-" in options.make else maker
         maker = make_ids if "-ids-" in options.make else maker
         maker = make_hole if "-hole-" in options.make else maker

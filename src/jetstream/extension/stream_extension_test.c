@@ -11,6 +11,7 @@
 #include "jetstream/extension/lease.h"
 #include "jetstream/extension/stream_refresh.h"
 #include "jetstream/message/messages_private.h"
+#include "jetstream/stream/expired.h"
 #include "rig/world_index_file.h"
 
 /* What our extensions keep beside the messages, in checkpoints. */
@@ -229,6 +230,105 @@ static void below_its_level_the_end_of_a_lease_waits_for_a_consumer(void **state
     stream_free(stream);
 }
 
+static const int64_t hour_ns = 3600ll * NS_PER_S, year_ns = 365ll * 86400 * NS_PER_S;
+
+/* Its first message has an hour left, by a touch. */
+static Stream *touched(void) {
+    Stream *stream = world_stream(CONFIG);
+    (void)world_request(stream, "s.a", "Nats-TTL: 10\n", "x");
+    refresh(stream, LIT("s.a"), hour_ns, "");
+    return stream;
+}
+
+/* The write makes the stream notice it. */
+static void move_clock(Stream *stream, int64_t ns) {
+    world.wall_ns += ns;
+    (void)world_request(stream, "s.other", NULL, "x");
+}
+
+static void assert_ends_in(Stream *stream, int64_t ns) {
+    move_clock(stream, ns - second_ns);
+    assert_true(is_there(stream, 1));
+    move_clock(stream, 2 * second_ns);
+    assert_false(is_there(stream, 1));
+    stream_free(stream);
+}
+
+static Stream *reloaded(Stream *stream) {
+    Account *account = stream->account;
+    Buf saved = {0};
+
+    stream_save(&stream->group, &saved);
+    stream_free(stream);
+    stream = stream_new(script.js, account, 7, world_config(CONFIG), 0);
+    assert_int_equal(stream_load(&stream->group, buf_slice(&saved)), OK);
+    buf_done(&saved);
+    return stream;
+}
+
+static void a_touch_outlasts_a_clock_that_was_behind(void **state) {
+    Stream *stream = touched();
+    move_clock(stream, -year_ns);
+    world.wall_ns += year_ns + 60 * second_ns;
+    assert_int_equal(stream_is_expired(stream, 1), EXPIRED_NO); /* before any entry */
+    assert_int_equal(stream_expires_at(stream, 1, (Slice){0}),
+                     world.wall_ns + hour_ns - 60 * second_ns);
+    pass(stream, 0);
+    assert_ends_in(stream, hour_ns - 60 * second_ns);
+}
+
+static void a_touch_by_a_clock_that_was_ahead_counts_from_the_correction(void **state) {
+    world.wall_ns += year_ns;
+    Stream *stream = touched();
+    move_clock(stream, -year_ns);
+    assert_ends_in(stream, hour_ns);
+}
+
+static void a_touch_outlasts_two_steps_back(void **state) {
+    Stream *stream = touched();
+    move_clock(stream, -year_ns);
+    move_clock(stream, -year_ns);
+    move_clock(stream, 2 * year_ns);
+    assert_ends_in(stream, hour_ns);
+}
+
+static void only_the_step_that_was_wrong_is_undone(void **state) {
+    world.wall_ns += year_ns;
+    Stream *stream = touched();
+    move_clock(stream, -year_ns);
+    move_clock(stream, -year_ns);
+    move_clock(stream, year_ns);
+    assert_ends_in(stream, hour_ns);
+}
+
+static void a_touch_after_the_step_is_not_moved(void **state) {
+    Stream *stream = touched();
+    move_clock(stream, -hour_ns / 2);
+    refresh(stream, LIT("s.a"), hour_ns, ""); /* the due that the step has given it */
+    assert_ends_in(stream, hour_ns);
+}
+
+static void checkpoints_keep_the_touches_that_a_step_has_moved(void **state) {
+    Stream *stream = touched();
+    const int64_t due_ns = world.wall_ns + hour_ns;
+    move_clock(stream, -year_ns);
+    move_clock(stream, -year_ns);
+    stream = reloaded(stream);
+    assert_int_equal(stream_expires_at(stream, 1, (Slice){0}), due_ns - 2 * year_ns);
+    world.wall_ns += 2 * year_ns;
+    assert_int_equal(stream_expires_at(stream, 1, (Slice){0}), due_ns);
+    stream_free(stream);
+}
+
+static void below_its_level_a_step_moves_a_touch_as_in_earlier_releases(void **state) {
+    world.options.max_cluster_level = CAPACITY_LEVEL - 1;
+    Stream *stream = touched();
+    move_clock(stream, -year_ns);
+    move_clock(stream, year_ns);
+    assert_false(is_there(stream, 1));
+    stream_free(stream);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, script_setup, script_teardown)
 
 int main(void) {
@@ -241,6 +341,13 @@ int main(void) {
         TEST(a_purge_takes_leases_and_touched_times_along),
         TEST(a_lease_is_refused_if_its_end_would_be_too_large),
         TEST(below_its_level_the_end_of_a_lease_waits_for_a_consumer),
+        TEST(a_touch_outlasts_a_clock_that_was_behind),
+        TEST(a_touch_by_a_clock_that_was_ahead_counts_from_the_correction),
+        TEST(a_touch_outlasts_two_steps_back),
+        TEST(only_the_step_that_was_wrong_is_undone),
+        TEST(a_touch_after_the_step_is_not_moved),
+        TEST(checkpoints_keep_the_touches_that_a_step_has_moved),
+        TEST(below_its_level_a_step_moves_a_touch_as_in_earlier_releases),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -50,6 +50,7 @@ static const Section sections[] = {
     {21, stream_dues_save, stream_dues_load},
     {22, leases_save, leases_load},
     {23, clock_step_save, clock_step_load},
+    {32, clock_step_save_shifts, clock_step_load_shifts},
     {24, republish_save, republish_load},
     {25, stream_jump_save, stream_jump_load},
     {26, stream_keeping_save, stream_keeping_load},

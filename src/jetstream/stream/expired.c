@@ -15,6 +15,13 @@ static int64_t max_age_of(const Stream *stream, uint64_t seq) {
     return stream_is_kept_lease(stream, seq) ? 0 : stream->config->max_age_ns;
 }
 
+/* due_ns, unless a touch has given another. The clock may have been corrected since the last entry.
+ */
+static int64_t given_due(const Stream *stream, uint64_t seq, int64_t due_ns) {
+    due_ns = stream_given_due(stream, seq, due_ns, &(uint32_t){0});
+    return clock_step_given_ns(stream, seq, due_ns, jetstream_now_ns(stream->js));
+}
+
 bool stream_has_expired(Stream *stream) {
     return stream_may_expire(stream) && stream_first_due(stream) <= deadline_of(stream);
 }
@@ -34,7 +41,7 @@ Expired stream_is_expired(const Stream *stream, uint64_t seq) {
         return EXPIRED_YES;
     if (!(flags & MSG_HAS_TTL) || !expiry->ttls.len || expiry->ttls.heap[0].due_ns > deadline_ns)
         return EXPIRED_NO;
-    const int64_t given_ns = stream_given_due(stream, seq, 0, &(uint32_t){0});
+    const int64_t given_ns = given_due(stream, seq, 0);
     return !given_ns ? EXPIRED_MAYBE : given_ns <= deadline_ns ? EXPIRED_YES : EXPIRED_NO;
 }
 
@@ -50,7 +57,7 @@ int64_t stream_expires_at(const Stream *stream, uint64_t seq, Slice headers) {
         PubHeaders parsed;
         pub_headers_parse(headers, &parsed);
         due_ns = stream_ttl_flags(&parsed, slot->time_ns, &(uint32_t){0});
-        due_ns = stream_given_due(stream, seq, due_ns, &(uint32_t){0});
+        due_ns = given_due(stream, seq, due_ns);
     }
     return age_ns > 0 && slot->time_ns < due_ns - age_ns ? slot->time_ns + age_ns : due_ns;
 }

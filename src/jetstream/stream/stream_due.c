@@ -13,6 +13,7 @@ static void remember(Stream *stream, uint64_t seq, int64_t due_ns) {
 }
 
 void stream_set_due(Stream *stream, uint64_t seq, int64_t due_ns) {
+    clock_step_forget_touch(&stream->parts->clock_step, seq);
     remember(stream, seq, due_ns);
     stream_queue_due(stream, seq, due_ns);
 }

@@ -232,6 +232,8 @@ static void propose_with(Stream *stream, int64_t now_ns, uint8_t flags) {
         .type = RECORD_EXPIRE, .flags = flags, .time_ns = now_ns, .payload = buf_slice(&position)};
     if (stream->is_replicated && jetstream_has_level(stream->js, KEEPS_TIMES_LEVEL))
         draft.flags |= RECORD_KEEPS_TIMES;
+    if (jetstream_has_level(stream->js, CAPACITY_LEVEL))
+        draft.flags |= RECORD_KEEPS_TOUCHES;
     ProposalContext context = {.kind = PROPOSED_EXPIRE};
     stream->parts->expiry.is_in_flight = true;
     journal_append(stream->js->journal, &stream->group, &draft, &context, true);

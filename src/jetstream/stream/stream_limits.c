@@ -144,8 +144,8 @@ static void tell_watches(Stream *stream, uint64_t seq, const MsgSlot *slot, size
 
 void stream_forget_message(Stream *stream, uint64_t seq, const MsgSlot *slot, size_t subject_len) {
     StreamParts *parts = stream->parts;
-    if (parts->expiry.given.len)
-        (void)map64_remove(&parts->expiry.given, seq);
+    if (parts->expiry.given.len && map64_remove(&parts->expiry.given, seq))
+        clock_step_forget_touch(&parts->clock_step, seq);
     tell_watches(stream, seq, slot, subject_len);
     if (slot->place & MSG_IN_HEAP)
         drop_bytes(stream, slot, subject_len);
@@ -256,7 +256,7 @@ static void drop_messages(Stream *stream, uint64_t next_seq) {
     if (stream->leases)
         stream->js->leases->free(stream);
     ttl_queue_done(&parts->expiry.ttls);
-    ttl_queue_done(&parts->clock_step.dues);
+    clock_step_forget_all(&parts->clock_step);
     counters_on_removed_all(stream);
     schedules_on_removed_all(stream);
     map64_done(&parts->expiry.given);

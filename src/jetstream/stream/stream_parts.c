@@ -162,7 +162,7 @@ void stream_parts_free(Stream *stream) {
     uploads_done(&parts->uploads);
     dup_window_done(&parts->duplicates);
     ttl_queue_done(&parts->expiry.ttls);
-    ttl_queue_done(&parts->clock_step.dues);
+    clock_step_forget_all(&parts->clock_step);
     map64_done(&parts->expiry.given);
     map64_done(&parts->intake.deletes);
     transform_free(parts->intake.transform);

@@ -38,7 +38,7 @@ Status stream_fill_reset(Stream *stream) {
     dup_window_done(&parts->duplicates);
     write_receipts_clear(stream);
     jumps_done(&stream->jumps);
-    ttl_queue_done(&parts->clock_step.dues);
+    clock_step_forget_all(&parts->clock_step);
     parts->clock_step = (ClockStep){0};
     return OK;
 }
