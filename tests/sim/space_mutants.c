@@ -19,7 +19,7 @@ const SpaceMutant space_mutants[SPACE_MUTATIONS] = {
     [KEEP_HEADROOM] = {"waiting publishes never get the headroom", 34},
     [HOLD_FOR_SNAPSHOTS] = {"snapshot transfers never give way", 38},
     [FORGET_MERGES] = {"no room is kept for index files", 1},
-    [FORGET_MARKERS] = {"no room is kept for checkpoints and markers", 11},
+    [FORGET_MARKERS] = {"no room is kept for checkpoints and markers", 21},
 };
 
 SpaceMutation space_mutation;
