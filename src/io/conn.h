@@ -211,6 +211,6 @@ size_t conn_pending_of_process(void);
 
 /* Any thread. The most that all outboxes of the process may hold together; above, the fullest
  * connection of the worker that holds most is closed with CONN_END_PENDING_BYTES. A quarter of the
- * memory by default; 0 is ignored. From a quarter of that on, they may also hold no more than is
- * still free. */
+ * memory by default; 0 is ignored. Where memory_free is known, they may exceed it while twice as
+ * much is free. From a quarter of it on, they may hold no more than is free. */
 void conn_set_pending_total_max(size_t bytes);

@@ -175,6 +175,19 @@ static void unread_output_takes_no_more_than_is_free(void **state) {
     assert_int_equal(peers[0].end, CONN_END_PENDING_BYTES);
 }
 
+static void much_output_closes_nobody_while_memory_is_ample(void **state) {
+    (void)state;
+    conn_set_pending_total_max(16 * MIB);
+    set_free(40 * MIB);
+    for (unsigned i = 0; i < 24; i++)
+        conn_append(&peers[0].conn, slice_from(zeros, sizeof zeros));
+    pass_ms(1);
+    assert_false(peers[0].is_closed);
+    set_free(30 * MIB);
+    pass_ms(1);
+    assert_true(peers[0].is_closed);
+}
+
 static void on_accept(Listener *listener, int fd) {
     (void)listener;
     assert_int_equal(conn_open(&accepted.conn, all[0], fd, &OPS), OK);
@@ -237,6 +250,7 @@ int main(void) {
         TEST(a_peer_that_stalls_is_closed_only_when_others_wait),
         TEST(large_messages_wait_while_streams_hold_much),
         TEST(unread_output_takes_no_more_than_is_free),
+        TEST(much_output_closes_nobody_while_memory_is_ample),
         TEST(a_socket_takes_little_and_its_reader_is_no_slower_for_that),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -295,10 +295,16 @@ size_t conn_pending_of_process(void) {
     return atomic_load_explicit(&process_pending, memory_order_relaxed);
 }
 
+/* A payload that many outboxes share counts for each, so the sum alone says little. */
 bool out_is_over_limit(void) {
     size_t limit = atomic_load_explicit(&process_limit, memory_order_relaxed);
     size_t pending = atomic_load_explicit(&process_pending, memory_order_relaxed);
-    return limit != 0 && pending > limit / 4 && (pending > limit || pending > memory_free());
+    if (limit == 0 || pending <= limit / 4)
+        return false;
+    const uint64_t free_bytes = memory_free();
+    if (pending > limit)
+        return free_bytes == UINT64_MAX || free_bytes / 2 < limit;
+    return free_bytes < pending;
 }
 
 void out_set_limit(size_t bytes) {
