@@ -68,6 +68,7 @@ typedef struct Saving {
     size_t bytes; /* of all states */
     Buf replicas; /* their notes (replica_save) */
     LogPosition retained;
+    LogPosition unapplied; /* of the first entry that a saved group had in its backlog; 0 = none */
     GroupFreeze freeze;
     uint32_t frozen; /* the group that is saved meanwhile */
     bool is_freezing, has_failed;
@@ -373,9 +374,15 @@ static void add_state(Saving *saving, const JournalGroup *group, uint64_t index,
     saving->awaits_catalog_mail = group->id == 0;
 }
 
+/* The group's state is taken now. A start must read the entries that wait in its backlog. */
+static void note_backlog(Saving *saving, const JournalGroup *group) {
+    saving->unapplied = least_nonzero(saving->unapplied, journal_backlog_place(group));
+}
+
 static void save_now(Saving *saving, JournalGroup *group) {
     uint64_t index = group->index_applied;
     Buf bytes = {0};
+    note_backlog(saving, group);
     group->ops->save(group, &bytes);
     store_memory_note_state(saving->checkpointer->store->memory, bytes.len);
     add_state(saving, group, index, &bytes);
@@ -383,8 +390,9 @@ static void save_now(Saving *saving, JournalGroup *group) {
 
 /* The group has applied only a part of an entry, or not all entries before the floor. */
 static bool must_wait(const Saving *saving, const JournalGroup *group) {
-    return journal_has_backlog_before(group, saving->checkpointer->begun) ||
-           (group->replica && replica_is_in_steps(group->replica));
+    return !group->is_resumable &&
+           (journal_has_backlog_before(group, saving->checkpointer->begun) ||
+            (group->replica && replica_is_in_steps(group->replica)));
 }
 
 /* The group before the marker is to be saved once more. */
@@ -422,6 +430,7 @@ static bool begin_freeze(Saving *saving, JournalGroup *group) {
     saving->freeze =
         (GroupFreeze){.generation = saving->checkpointer->generation + 1, .done = on_frozen};
     saving->frozen = group->id;
+    note_backlog(saving, group);
     saving->is_freezing = group->ops->freeze(group, &saving->freeze);
     store_memory_note_state(saving->checkpointer->store->memory, saving->freeze.state.len);
     return saving->is_freezing;
@@ -512,6 +521,8 @@ static void on_saved(Worker *here, Mail *mail) {
         if (state->floor && state->floor < checkpointer->floor)
             checkpointer->floor = state->floor;
     }
+    if (saving->unapplied && saving->unapplied < checkpointer->floor)
+        checkpointer->floor = saving->unapplied;
     checkpointer->retained = saving->retained;
     checkpointer->state_bytes = saving->bytes;
     store_space_note_checkpoint(checkpointer->store->space, saving->bytes);

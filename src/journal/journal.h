@@ -183,9 +183,11 @@ struct JournalGroup {
     const GroupOps *ops;
     uint32_t id; /* 0 = catalog; never used again after deletion */
     bool is_memory;
-    bool is_reluctant;   /* to lead: journal_set_reluctant */
-    bool is_retired;     /* retire.h */
-    bool awaits_disk;    /* set by the group: no entry is applied until journal_wake */
+    bool is_reluctant; /* to lead: journal_set_reluctant */
+    bool is_retired;   /* retire.h */
+    bool awaits_disk;  /* set by the group: no entry is applied until journal_wake */
+    /* Set by the group: its entry in steps can be applied anew to the state between two of them. */
+    bool is_resumable;
     uint64_t index_last; /* given to the newest entry appended */
     uint64_t index_applied;
     uint64_t in_flight; /* appended, not yet applied or refused */
@@ -342,7 +344,8 @@ void journal_note(Journal *journal, JournalGroup *group, const Record *draft,
 
 /* From ops->apply, not in recovery: the group has more to do for this entry. The journal calls
  * apply again in the next turn, with the same record and context. The group's later entries wait,
- * and so do checkpoints: a start finds the entry either applied or to be applied. */
+ * and so do checkpoints, unless is_resumable: a start finds the entry either applied or to be
+ * applied. */
 void journal_apply_again(Journal *journal, JournalGroup *group);
 /* Ends awaits_disk. It applies nothing within the call. */
 void journal_wake(JournalGroup *group);
@@ -395,6 +398,15 @@ IndexFolder journal_index_folder(const Journal *journal, uint32_t group);
 IndexCheck *journal_index_check(const Journal *journal);
 /* A group with up to so many messages keeps their index in the checkpoint itself. */
 uint64_t journal_inline_max(const Journal *journal);
+/* One entry makes so many markers of expired messages, and a checkpoint holds so many for a group.
+ */
+uint64_t journal_markers_per_entry(const Journal *journal);
+uint64_t journal_saved_markers_max(const Journal *journal);
+/* Publishers wait for a checkpoint that frees memory, and so should whatever else grows. */
+bool journal_awaits_memory(const Journal *journal);
+/* In recovery, from ops->apply: the entry has taken much memory, so groups may write index files.
+ */
+void journal_relieve_start(Journal *journal);
 /* NULL in tests. */
 Offload *journal_offload(const Journal *journal);
 

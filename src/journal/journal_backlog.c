@@ -166,6 +166,10 @@ bool journal_has_backlog_before(const JournalGroup *group, LogPosition place) {
     return backlog && (backlog->is_begun || !backlog->first || backlog->first->place < place);
 }
 
+LogPosition journal_backlog_place(const JournalGroup *group) {
+    return group->backlog && group->backlog->first ? group->backlog->first->place : 0;
+}
+
 void journal_drop_backlog(Journal *journal, JournalGroup *group) {
     GroupBacklog *backlog = group->backlog;
     if (journal->again == group)

@@ -369,6 +369,8 @@ void journal_drop_backlog(Journal *journal, JournalGroup *group);
 void journal_free_backlogs(Journal *journal);
 /* An entry is applied in part, or one that lies before place has yet to be applied. */
 bool journal_has_backlog_before(const JournalGroup *group, LogPosition place);
+/* Where the first entry of its backlog lies; 0: it has none. */
+LogPosition journal_backlog_place(const JournalGroup *group);
 void journal_free_index_reads(Journal *journal);
 
 /* While an entry waits for the disk, the group fetches for so many later ones. */

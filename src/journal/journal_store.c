@@ -143,6 +143,26 @@ uint64_t journal_inline_max(const Journal *journal) {
     return max < 16 ? 16 : max > 8192 ? 8192 : max;
 }
 
+/* Both go by the log between two checkpoints, as journal_inline_max does. Usually they are 4,096
+ * and 65,536. */
+uint64_t journal_markers_per_entry(const Journal *journal) {
+    const uint64_t count = journal->store->checkpoint_bytes / (64 * 1024);
+    return count < 2 ? 2 : count > 4096 ? 4096 : count;
+}
+
+uint64_t journal_saved_markers_max(const Journal *journal) {
+    const uint64_t count = journal->store->checkpoint_bytes / (4 * 1024);
+    return count > 65536 ? 65536 : count;
+}
+
+bool journal_awaits_memory(const Journal *journal) {
+    return store_memory_window(journal->store->memory) == 0;
+}
+
+void journal_relieve_start(Journal *journal) {
+    store_memory_relieve_start(journal->store->memory);
+}
+
 Offload *journal_offload(const Journal *journal) {
     return journal->store->offload;
 }

@@ -45,6 +45,7 @@ extern const ClusterScenario cluster_read_replica_scenarios[];
 extern const ClusterScenario cluster_failover_scenarios[];
 extern const ClusterScenario cluster_restart_scenarios[];
 extern const ClusterScenario cluster_return_scenarios[];
+extern const ClusterScenario cluster_expiry_scenarios[];
 extern const ClusterScenario cluster_sync_scenarios[];
 extern const ClusterScenario cluster_txn_scenarios[];
 extern const ClusterScenario cluster_wide_scenarios[];

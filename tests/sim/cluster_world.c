@@ -83,6 +83,7 @@ static void set_options(SimServer *server) {
                     .is_cleaned = !world.is_never_cleaned},
         .is_deduplicated = true,
         .blob_bytes_min = BLOB_BYTES_MIN,
+        .max_cluster_level = world.max_cluster_level,
         .max_memory = -1,
         .max_file = -1,
         .server_name = slice_of_text(server->name),

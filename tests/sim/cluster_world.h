@@ -45,7 +45,8 @@ typedef struct World {
     int64_t latest_ns;         /* no server can take the time of day for later */
     uint64_t checkpoint_bytes; /* 0 before world_begin: by the seed */
     uint64_t sync_interval_ns;
-    bool keeps_unsynced; /* a power cut is only a kill, and no disk fails */
+    uint8_t max_cluster_level; /* of all servers; 0: any */
+    bool keeps_unsynced;       /* a power cut is only a kill, and no disk fails */
     bool is_encrypted, is_never_encrypted;
     bool has_clock_steps; /* a server's time of day has jumped */
     Rand network;

@@ -246,12 +246,20 @@ bool sim_is_erasing(void) {
     return journal_store_is_erasing(sim->store);
 }
 
+/* A large expiry goes on with its next entry as soon as the clock has moved. */
+static bool is_amid_expiry(const Stream *stream) {
+    const Expiry *expiry = &stream->parts->expiry;
+    return expiry->is_cut_short && timer_is_set(&expiry->timer) &&
+           expiry->timer.due_ns <= clock_mono_ns() + (uint64_t)SPACE_POLL_MS * NS_PER_MS;
+}
+
 static bool has_waiting_writes(void) {
     uint64_t group;
     void *stream;
     for (unsigned i = 0; i < sim->workers; i++)
         for (size_t at = 0; map64_next(&sim->all[i]->jetstream->streams, &at, &group, &stream);)
-            if (!publish_queue_is_empty(((Stream *)stream)->parts->intake.queue))
+            if (!publish_queue_is_empty(((Stream *)stream)->parts->intake.queue) ||
+                is_amid_expiry(stream))
                 return true;
     return txns_wait_for_room(catalog_txns(sim->all[0]->jetstream->catalog));
 }

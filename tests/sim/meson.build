@@ -134,6 +134,7 @@ if has_clusters
     'cluster_stale_scenarios.c',
     'cluster_damage.c',
     'cluster_erase_scenarios.c',
+    'cluster_expiry_scenarios.c',
     'cluster_faults.c',
     'cluster_handoff_scenarios.c',
     'cluster_healing.c',

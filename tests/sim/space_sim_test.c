@@ -588,7 +588,7 @@ static void message_ids_fill_the_volume(void) {
     fill_and_remove_half();
 }
 
-/* Each key leaves a marker, which is larger than its value and lies in each checkpoint. */
+/* Each key leaves a marker, which is larger than its value. Checkpoints hold many of them. */
 static void sessions_fill_the_volume(void) {
     enum { SESSION_MS = 200 * 1000, MARKER_MS = 60 * 1000 };
 

@@ -39,6 +39,7 @@ deletes-killed, key-deletes-killed (deletes in the log that passed max_bytes),
 leases-killed, key-leases-killed (streams that keep their leases beyond max_msgs, by the checkpoint and by the log),
 ids-killed, key-ids-killed (an expiry that forgets message ids, in the log),
 touches-killed, key-touches-killed (steps back of the clock have moved touches, before the checkpoint and behind it),
+markers-killed, key-markers-killed (derived markers, and bounded expiries in the log),
 hole-killed, key-hole-killed, v030-hole-killed (the check zeroes a part of the log, with and without notes of outcomes),
 cluster-evacuated, key-cluster-evacuated (evacuated servers, in the checkpoint and behind it),
 cluster-jumped, key-cluster-jumped (restored at level 11: jumps in checkpoints, index files and the log),
@@ -67,6 +68,7 @@ import jumped_store  # noqa: E402
 import keys_store  # noqa: E402
 import leases_store  # noqa: E402
 import level_store  # noqa: E402
+import markers_store  # noqa: E402
 import missed_store  # noqa: E402
 import placeholders_store  # noqa: E402
 import policy_store  # noqa: E402
@@ -559,6 +561,11 @@ def make_touches(binary, name):
         pack(name, folder, touches_store.make(binary, name, f"{folder}/store"))
 
 
+def make_markers(binary, name):
+    with tempfile.TemporaryDirectory() as folder:
+        pack(name, folder, markers_store.make(binary, name, f"{folder}/store"))
+
+
 def make_leases(binary, name):
     with tempfile.TemporaryDirectory() as folder:
         pack(name, folder, leases_store.make(binary, name, f"{folder}/store"))
@@ -701,6 +708,8 @@ def check_fixture(binary, file):
         wrong = ids_store.check(binary, f"{FIXTURES}/{file}")
     elif "-touches-" in name:
         wrong = touches_store.check(binary, f"{FIXTURES}/{file}")
+    elif "-markers-" in name:
+        wrong = markers_store.check(binary, f"{FIXTURES}/{file}")
     elif "-leases-" in name:
         wrong = leases_store.check(binary, f"{FIXTURES}/{file}")
     elif "-hole-" in name:
@@ -723,6 +732,7 @@ def main():
         maker = make_touches if "-touches-" in options.make else maker
         maker = make_leases if "-leases-" in options.make else maker
         maker = make_ids if "-ids-" in options.make else maker
+        maker = make_markers if "-markers-" in options.make else maker
         maker = make_hole if "-hole-" in options.make else maker
         (make_versions if "-versions-" in options.make else make_deletes if "-deletes-" in options.make else maker)(options.binary, options.make)
         return 0

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "io/clock.h"
 #include "jetstream/index/subject_chain.h"
+#include "jetstream/message/derived_markers.h"
 #include "jetstream/message/removed_msgs.h"
 #include "journal/store_memory.h"
 #include "journal/store_space.h"
@@ -148,7 +149,7 @@ static bool charge_for(Listing *listing, const MsgSlot *slot) {
     if (listing->kept_max == listing->kept.heap.len)
         listing->kept_max++;
     charge(listing, listing->kept_max * KEPT_BYTES + listing->kept.held_bytes +
-                        (slot->place & MSG_IN_HEAP ? shared_len(slot_heap(slot)) : 0));
+                        (slot_has_heap(slot) ? shared_len(slot_heap(slot)) : 0));
     return listing->charged <= before ||
            (atomic_count_get(&kept_bytes) <= room.limit / MEMORY_SHARE &&
             listing->charged - before <= room.for_merge);

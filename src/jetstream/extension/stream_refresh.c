@@ -10,6 +10,7 @@
 #include "jetstream/call/call.h"
 #include "jetstream/consumer/touch_feed.h"
 #include "jetstream/extension/lease.h"
+#include "jetstream/stream/expiry/overdue_write.h"
 
 enum { REFRESH_BYTES = 16 };
 enum { REFRESH_KEEPS_LEASES = 0x01 }; /* Record.flags */
@@ -32,7 +33,9 @@ static void propose(Stream *stream, const RefreshRequest *request, int64_t now_n
 }
 
 void stream_propose_refresh(Stream *stream, const RefreshRequest *request, ApiCall *call) {
-    propose(stream, request, stream_clock(stream), call);
+    const int64_t now_ns = stream_clock(stream);
+    overdue_expire_subject(stream, request->subject, now_ns);
+    propose(stream, request, now_ns, call);
 }
 
 void stream_propose_due(Stream *stream, Slice subject, uint64_t seq, int64_t due_ns) {

@@ -2,6 +2,7 @@
 #include "jetstream/extension/stream_txn.h"
 #include "jetstream/lifecycle/stream_offline.h"
 #include "jetstream/stream/batch/stream_batch.h"
+#include "jetstream/stream/expiry/overdue_write.h"
 #include "jetstream/stream/loss/stream_outcome.h"
 #include "jetstream/stream/purge/delete_marker.h"
 #include "jetstream/stream/usage.h"
@@ -96,6 +97,8 @@ static void on_hold(Worker *here, Mail *mail) {
     }
     part->is_held = true;
     part->time_ns = stream_clock(stream);
+    for (size_t i = 0; i < part->op_count; i++)
+        overdue_expire_subject(stream, part->ops[i].subject, part->time_ns);
     journal_pause(stream->js->journal, &stream->group, agree, part);
 }
 

@@ -98,10 +98,16 @@ uint64_t msg_base_moved(const MsgBase *base, size_t page, unsigned i) {
     return at->has_moves ? moved_place(base, at->number * MSG_PAGE_SLOTS + i) : 0;
 }
 
+/* A message without a place is lost, or a marker. */
+static inline uint64_t place_of(const IndexFileMessage *message) {
+    return message->place || message->size & (MSG_DAMAGED | MSG_UNSEEN) ? message->place
+                                                                        : MSG_IN_HEAP;
+}
+
 static inline MsgSlot slot_of(const MsgBase *base, size_t page, unsigned i,
                               const IndexFileMessage *message) {
     const uint64_t moved = msg_base_moved(base, page, i);
-    return (MsgSlot){.place = moved ? moved : message->place,
+    return (MsgSlot){.place = moved ? moved : place_of(message),
                      .time_ns = message->time_ns,
                      .size = message->size,
                      .next = message->next & MSG_NEXT_FAR,

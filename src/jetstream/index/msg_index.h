@@ -37,7 +37,7 @@ enum {
 #define MSG_HAS_HEADERS (1u << 31)
 
 /* A place with this bit is the address of a Shared that holds the message (stream_parts.h), not a
- * record of the log. */
+ * record of the log. Without an address, it is a derived marker (derived_markers.h). */
 #define MSG_IN_HEAP (1ull << 63)
 
 /* A place with this bit is that of a record which refers to a blob (stream_blob.h). */

@@ -2,6 +2,8 @@
 
 #include "base/mem.h"
 
+enum { SHRUNK_CAP_MIN = 4096 };
+
 static bool is_before(TtlDue a, TtlDue b) {
     return a.due_ns != b.due_ns ? a.due_ns < b.due_ns : a.seq < b.seq;
 }
@@ -45,10 +47,19 @@ void ttl_queue_push(TtlQueue *queue, int64_t due_ns, uint64_t seq) {
     sift_up(queue, queue->len - 1);
 }
 
+/* A queue may have held millions. */
+static void shrink(TtlQueue *queue) {
+    if (queue->cap < SHRUNK_CAP_MIN || queue->len > queue->cap / 2)
+        return;
+    queue->cap = queue->len + queue->len / 2 + 16;
+    queue->heap = mem_realloc(queue->heap, queue->cap * sizeof *queue->heap);
+}
+
 void ttl_queue_pop(TtlQueue *queue) {
     queue->heap[0] = queue->heap[--queue->len];
     if (queue->len)
         sift_down(queue, 0);
+    shrink(queue);
 }
 
 void ttl_queue_keep(TtlQueue *queue, bool (*is_live)(void *cookie, TtlDue due), void *cookie) {
@@ -59,4 +70,5 @@ void ttl_queue_keep(TtlQueue *queue, bool (*is_live)(void *cookie, TtlDue due), 
     queue->len = kept;
     for (size_t i = kept / 2; i-- > 0;)
         sift_down(queue, i);
+    shrink(queue);
 }

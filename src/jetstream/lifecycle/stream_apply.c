@@ -18,6 +18,7 @@
 #include "jetstream/stream/entry_blocks.h"
 #include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/expired.h"
+#include "jetstream/stream/expiry/expiry_entry.h"
 #include "jetstream/stream/forecast/stream_forecast.h"
 #include "jetstream/stream/handoff.h"
 #include "jetstream/stream/lease_ops.h"
@@ -297,17 +298,17 @@ static bool causes_expiry(const Stream *stream, const Record *record) {
 /* What was due before the entry came is gone; where that leaves markers, an entry of its own says
  * so. */
 static bool expire_before(Stream *stream, const Record *record, bool is_live) {
-    if (!causes_expiry(stream, record))
-        return true;
-    uint64_t max = is_live ? STREAM_DROPS_PER_TURN : UINT64_MAX;
-    return stream_expire(stream, record->time_ns, max, is_live);
+    return !causes_expiry(stream, record) || expiry_apply(stream, record, is_live);
 }
 
 /* False: some are left for later turns. */
 static bool run_jobs(Stream *stream, const Entry *entry) {
-    while (!stream_jobs_step(stream))
+    while (!stream_jobs_step(stream)) {
         if (may_take_steps(entry, stream))
             return false;
+        if (stream_jobs_trim_now(stream))
+            journal_relieve_start(stream->js->journal);
+    }
     return true;
 }
 
@@ -315,8 +316,10 @@ static bool run_jobs(Stream *stream, const Entry *entry) {
 static bool finish_jobs(Stream *stream, const Entry *entry) {
     const ProposalContext *context = entry->context;
     stream_jobs_bind(stream, entry->record->index);
-    if (!run_jobs(stream, entry))
+    if (!run_jobs(stream, entry)) {
+        stream->group.is_resumable = stream_jobs_are_resumable(stream);
         return false;
+    }
     if (entry->record->type == RECORD_STREAM_CONFIG)
         finish_config(stream, context ? context->pointer : NULL);
     else if (context && context->kind == PROPOSED_PUBLISH)
@@ -329,6 +332,7 @@ static bool apply_step(Stream *stream, const Entry *entry) {
     const Record *record = entry->record;
     if (__builtin_expect(stream->is_searched, 0) && may_take_steps(entry, stream))
         return false;
+    stream->group.is_resumable = false;
     if (__builtin_expect(stream->jobs != NULL, 0)) {
         if (stream_jobs_are_of(stream, record->index))
             return finish_jobs(stream, entry);
@@ -383,6 +387,9 @@ static void on_soon(const JournalGroup *group, const Record *record, unsigned st
 
 static bool is_ready(JournalGroup *group, const Record *record) {
     Stream *stream = (Stream *)group;
+    if ((group->is_resumable || record->type == RECORD_EXPIRE) &&
+        expiry_holds_entry(stream, record))
+        return false;
     if (!stream->index->base || group->is_retired)
         return true;
     const bool has_blocks = !stream_index_is_lost(stream) && entry_has_blocks(stream, record) &&

@@ -5,6 +5,7 @@ jetstream_sources += files(
   'blob_read.c',
   'copy_entry.c',
   'copy_identity.c',
+  'derived_markers.c',
   'frame_entry.c',
   'frame_read.c',
   'get_options.c',

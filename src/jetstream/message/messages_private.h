@@ -57,7 +57,8 @@ typedef struct Messages {
     Task query_task;
     FilterLookup *subject_lookup; /* stream_subjects.h */
     RetainedMarks retained;
-    Map64 blob_uses; /* seq -> BlobUse (blob_read.h) */
+    struct MarkerRuns *marker_runs; /* derived_markers.c; NULL: there are none */
+    Map64 blob_uses;                /* seq -> BlobUse (blob_read.h) */
 } Messages;
 
 /* Of one seek along a subject's chain; beyond them, a search scans the pages. */

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "jetstream/message/copy_entry.h"
+#include "jetstream/message/derived_markers.h"
 #include "jetstream/message/frame_read.h"
 
 /* A read of the disk, which may outlive its reader. */
@@ -77,7 +78,14 @@ bool removed_msgs_add(RemovedMsgs *removed, Stream *stream, uint64_t seq, const 
     RemovedMsg msg = {.seq = seq, .place = slot->place, .time_ns = slot->time_ns};
     if (slot->size & MSG_UNSEEN)
         return false;
-    if (slot->place & MSG_IN_HEAP) {
+    if (slot_is_derived(slot)) {
+        Shared *marker =
+            marker_derive(stream, seq, subject_index_text(&stream->subjects, slot->subject));
+        if (!marker)
+            return false;
+        msg.place = heap_place(marker);
+        removed->held_bytes += shared_len(marker);
+    } else if (slot->place & MSG_IN_HEAP) {
         removed->held_bytes += shared_len(shared_ref(slot_heap(slot)));
     } else {
         msg.bytes = (uint32_t)stream_record_bytes(subject_len, slot->size);

@@ -6,6 +6,7 @@
 #include "io/clock.h"
 #include "jetstream/message/blob_read.h"
 #include "jetstream/message/copy_entry.h"
+#include "jetstream/message/derived_markers.h"
 #include "jetstream/message/frame_read.h"
 #include "jetstream/message/messages_private.h"
 #include "jetstream/message/stream_index.h"
@@ -306,6 +307,18 @@ static Status read_ref(Stream *stream, uint64_t seq, const MsgSlot *slot, Stored
     return OK;
 }
 
+static Status read_derived(SlotLookup *lookup, StoredMsg *out_msg) {
+    const int64_t time_ns = lookup->slot->time_ns;
+    if (!try_lookup(look_up_subject, lookup))
+        return ERR_AGAIN;
+    Shared *marker = marker_derive(lookup->stream, lookup->seq, lookup->subject);
+    if (!marker)
+        return ERR_CORRUPT;
+    *out_msg = (StoredMsg){.seq = lookup->seq, .time_ns = time_ns};
+    heap_msg_get(marker, out_msg);
+    return OK;
+}
+
 Status stream_read(Stream *stream, uint64_t seq, StoredMsg *out_msg) {
     SlotLookup lookup = {stream, seq};
     if (!try_lookup(look_up_slot, &lookup))
@@ -313,6 +326,8 @@ Status stream_read(Stream *stream, uint64_t seq, StoredMsg *out_msg) {
     const MsgSlot *slot = lookup.slot;
     if (!slot)
         return ERR_NOT_FOUND;
+    if (slot_is_derived(slot))
+        return read_derived(&lookup, out_msg);
     if (slot->place & MSG_IN_HEAP) {
         *out_msg = (StoredMsg){.seq = seq, .time_ns = slot->time_ns};
         heap_msg_get(shared_ref(slot_heap(slot)), out_msg);
@@ -560,6 +575,7 @@ void messages_free(Stream *stream) {
         fetch->stream = NULL;
     }
     stream_reread_free(stream);
+    marker_runs_cut(stream, 0);
     filter_lookup_free(messages->subject_lookup);
     mem_free(messages);
 }

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "jetstream/index/packed.h"
+#include "jetstream/message/derived_markers.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/stream_parts.h"
 
@@ -26,20 +27,22 @@ int64_t clock_step_reached_ns(const Stream *stream) {
     return is_by_timer ? stream->clock_ns : stream->applied_ns;
 }
 
+static void add_due(Stream *stream, uint64_t seq, int64_t due_ns) {
+    ClockStep *step = &stream->parts->clock_step;
+    const MsgSlot *slot = msg_index_get(stream->index, seq);
+    if (!slot || !(slot->size & MSG_HAS_TTL) || map64_get(&stream->parts->expiry.given, seq))
+        return;
+    int64_t stored_ns = clock_step_stored_ns(stream, seq, slot->time_ns, step->at_ns);
+    if (stored_ns != slot->time_ns)
+        ttl_queue_push(&step->dues, due_ns - (slot->time_ns - stored_ns), seq);
+}
+
 static void find_dues(Stream *stream) {
     const TtlQueue *ttls = &stream->parts->expiry.ttls;
-    ClockStep *step = &stream->parts->clock_step;
-    ttl_queue_done(&step->dues);
-    for (size_t i = 0; i < ttls->len; i++) {
-        TtlDue due = ttls->heap[i];
-        const MsgSlot *slot = msg_index_get(stream->index, due.seq);
-        if (!slot || !(slot->size & MSG_HAS_TTL) ||
-            map64_get(&stream->parts->expiry.given, due.seq))
-            continue;
-        int64_t stored_ns = clock_step_stored_ns(stream, due.seq, slot->time_ns, step->at_ns);
-        if (stored_ns != slot->time_ns)
-            ttl_queue_push(&step->dues, due.due_ns - (slot->time_ns - stored_ns), due.seq);
-    }
+    ttl_queue_done(&stream->parts->clock_step.dues);
+    for (size_t i = 0; i < ttls->len; i++)
+        for (uint64_t seq = ttls->heap[i].seq; seq; seq = marker_run_next(stream, seq))
+            add_due(stream, seq, ttls->heap[i].due_ns);
 }
 
 static void remove_shift(ClockStep *step, size_t i) {

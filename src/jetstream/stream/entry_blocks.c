@@ -3,6 +3,7 @@
 #include "base/bytes.h"
 #include "jetstream/consumer/consumer_delta.h"
 #include "jetstream/index/packed.h"
+#include "jetstream/message/derived_markers.h"
 #include "jetstream/stream/batch/stream_batch.h"
 #include "jetstream/stream/batch/txn_entry.h"
 #include "jetstream/stream/expired.h"
@@ -133,8 +134,9 @@ static void try_aged(void *cookie) {
 static void try_due(Expiring *all, const TtlQueue *queue, size_t at) {
     if (at >= queue->len || queue->heap[at].due_ns > all->now_ns || !all->left)
         return;
-    all->left--;
-    all->has_all &= stream_index_has_message(all->stream, queue->heap[at].seq);
+    for (uint64_t seq = queue->heap[at].seq; seq && all->left;
+         seq = marker_run_next(all->stream, seq), all->left--)
+        all->has_all &= stream_index_has_message(all->stream, seq);
     try_due(all, queue, 2 * at + 1);
     try_due(all, queue, 2 * at + 2);
 }

@@ -5,6 +5,7 @@
 # batch/: Atomic and fast batches, and transactions in a cluster.
 # counter/: Counters.
 # forecast/: What the coming checkpoints and index files of a stream will take.
+# expiry/: Large expiries: their entries and markers, and the writes that meet them.
 # loss/: Replay after the disk has lost entries, and the rebuild of lost index files.
 # purge/: Finding and removing the messages of a purge or a large rollup.
 # schedule/: Scheduled messages.
@@ -69,6 +70,9 @@ jetstream_sources += files(
   'counter/counters_batch.c',
   'counter/counters_publish.c',
   'forecast/stream_forecast.c',
+  'expiry/expiry_entry.c',
+  'expiry/marker_store.c',
+  'expiry/overdue_write.c',
   'loss/index_rebuild.c',
   'loss/stream_lost.c',
   'loss/stream_outcome.c',
@@ -114,6 +118,7 @@ world_tests += files(
   'update_race_test.c',
   'batch/stream_batch_test.c',
   'counter/counters_test.c',
+  'expiry/large_expiry_test.c',
   'object/piece_sweep_test.c',
   'object/upload_test.c',
   'replica/stream_repair_test.c',

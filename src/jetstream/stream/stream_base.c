@@ -15,6 +15,7 @@
 #include "base/sort.h"
 #include "jetstream/index/msg_base.h"
 #include "jetstream/index/packed.h"
+#include "jetstream/stream/expiry/marker_store.h"
 #include "jetstream/stream/loss/index_rebuild.h"
 #include "jetstream/stream/state_positions.h"
 #include "jetstream/stream/stream_parts.h"
@@ -79,7 +80,7 @@ static void save_edits(const MsgBase *base, Series *out_changed, Series *out_hea
     for (size_t i = 0; i < len; i++) {
         const MsgSlot *slot = map64_get(&base->edits, seqs[i]);
         packed_write_u64(series_add(out_changed, seqs[i]), slot->size);
-        if (slot->place & MSG_IN_HEAP)
+        if (slot_has_heap(slot))
             save_heap(out_heap, seqs[i], slot);
     }
     mem_free(seqs);
@@ -127,7 +128,7 @@ static void save_heap_below(Stream *stream, uint64_t cut, Series *out_heap) {
     buf_done(&unused.bytes);
     msg_scan_up(&scan, index, msg_index_base_end(index));
     while ((slot = msg_scan_next_up(&scan, &seq)) && seq < cut)
-        if (slot->place & MSG_IN_HEAP)
+        if (slot_has_heap(slot))
             save_heap(out_heap, seq, slot);
 }
 
@@ -215,16 +216,20 @@ static bool next_heap(Slice *from, HeapPart *part) {
            packed_read_slice(from, &part->headers) && packed_read_slice(from, &part->payload);
 }
 
-/* A message that is kept in memory gets its bytes back. */
+/* A marker that the checkpoint holds gets its bytes back. */
 static bool place_in_heap(Stream *stream, const HeapPart *part) {
     const MsgSlot *slot = msg_index_get(stream->index, part->seq);
-    if (!slot || slot->place ||
+    if (!slot || !slot_is_derived(slot) ||
         (slot->size & MSG_LEN_MASK) != part->headers.len + part->payload.len ||
         !part->subject.len || !slice_equal(stream_slot_subject(stream, slot), part->subject))
         return false;
-    Shared *heap = heap_msg_new(part->subject, part->headers, part->payload);
-    msg_index_edit(stream->index, part->seq)->place = heap_place(heap);
-    stream->parts->heap_count++;
+    const uint64_t place = marker_place_loaded(stream, &(StoredMsg){.seq = part->seq,
+                                                                    .time_ns = part->time_ns,
+                                                                    .subject = part->subject,
+                                                                    .headers = part->headers,
+                                                                    .payload = part->payload});
+    if (place != MSG_IN_HEAP)
+        msg_index_edit(stream->index, part->seq)->place = place;
     return true;
 }
 
@@ -233,9 +238,11 @@ static bool apply_changed(Stream *stream, Slice from) {
     for (uint64_t count = next_number(&from); count; count--) {
         next_seq(&from, &seq);
         uint64_t size = next_number(&from);
-        if (size > UINT32_MAX || !msg_index_get(stream->index, seq))
+        const MsgSlot *slot = msg_index_get(stream->index, seq);
+        if (size > UINT32_MAX || !slot)
             return false;
-        msg_index_edit(stream->index, seq)->size = (uint32_t)size;
+        if (!slot_is_derived(slot) || slot->size != size) /* place_in_heap may spare the edit */
+            msg_index_edit(stream->index, seq)->size = (uint32_t)size;
     }
     return true;
 }
@@ -291,10 +298,10 @@ static bool apply_removed(Stream *stream, Slice from) {
     for (uint64_t count = next_number(&from); count; count--) {
         next_seq(&from, &seq);
         const MsgSlot *found = msg_index_get(stream->index, seq);
-        if (!found || found->place & MSG_IN_HEAP)
+        if (!found || slot_has_heap(found))
             return false;
         const MsgSlot slot = *found;
-        if (slot.place && !(slot.size & MSG_UNSEEN))
+        if (slot.place && !slot_is_derived(&slot) && !(slot.size & MSG_UNSEEN))
             log_drop_live(
                 log, slot.place & ~MSG_REF,
                 stream_live_bytes(stream_slot_subject(stream, &slot).len, slot.place, slot.size));
@@ -318,7 +325,7 @@ static void push_dues(Stream *stream, const IndexFile *file) {
     for (size_t i = 0, count = index_file_due_count(file); i < count; i++) {
         const IndexFileDue due = index_file_due(file, i);
         const MsgSlot *slot = msg_index_get(stream->index, due.seq);
-        if (slot && slot->size & MSG_HAS_TTL)
+        if (slot && slot->size & MSG_HAS_TTL && !slot_is_derived(slot))
             ttl_queue_push(&stream->parts->expiry.ttls, due.due_ns, due.seq);
     }
 }
@@ -359,6 +366,7 @@ typedef struct Rebuild {
     LogPosition moved_place;
     IndexRebuild index;
     HeapPart in_heap;
+    uint64_t lost_markers; /* derived ones, whose subjects only the index files had */
 } Rebuild;
 
 static bool is_removed(Rebuild *rebuild, uint64_t seq) {
@@ -398,9 +406,10 @@ static void rebuild_one(void *cookie, uint64_t seq, LogPosition place) {
     if (is_removed(rebuild, seq) || seq == 0 || seq > stream->state.last_seq ||
         seq <= msg_index_prev(stream->index, UINT64_MAX))
         return;
-    if (!place && rebuild_in_heap(rebuild, seq))
-        return;
-    index_rebuild_add(&rebuild->index, seq, place_of_moved(rebuild, seq, place));
+    if (!place && marker_run_of(stream, seq))
+        rebuild->lost_markers++;
+    else if (place || !rebuild_in_heap(rebuild, seq))
+        index_rebuild_add(&rebuild->index, seq, place_of_moved(rebuild, seq, place));
 }
 
 static Rebuild begin_rebuild(Stream *stream, const BasePart *part) {
@@ -425,6 +434,8 @@ static Status rebuild_without(Stream *stream, const IndexLayout *layout, uint64_
         if (__builtin_add_overflow(
                 lost, index_stack_read_places(folder, layout, l, rebuild_one, &rebuild), &lost))
             lost = UINT64_MAX;
+    if (__builtin_add_overflow(lost, rebuild.lost_markers, &lost))
+        lost = UINT64_MAX;
     if (lost)
         journal_note_index_file_lost(stream->js->journal, &stream->group);
     char *path = index_folder_path(folder, failed);

@@ -10,6 +10,7 @@
 #include "io/process.h"
 #include "jetstream/index/msg_base.h"
 #include "jetstream/index/subject_base.h"
+#include "jetstream/message/derived_markers.h"
 #include "jetstream/message/stream_index.h"
 #include "jetstream/stream/replica/stream_repair.h"
 #include "jetstream/stream/stream_build_private.h"
@@ -111,16 +112,20 @@ static void copy_base(StreamBuild *build, MsgBase *base) {
     for (size_t at = 0; map64_next(&base->edits, &at, &seq, &value);) {
         const MsgSlot *slot = value;
         vec_push(&build->changes.edits, ((IndexEdit){seq, slot->size, slot->next}));
-        if (slot->place & MSG_IN_HEAP)
+        if (slot_has_heap(slot))
             vec_push(&build->heap_seqs, seq);
     }
 }
 
+/* The index files have the dues of their own messages, so the copy grows only with the heap. */
 static void copy_dues(StreamBuild *build, const TtlQueue *ttls) {
-    vec_reserve(&build->dues, ttls->len + 1);
-    for (size_t i = 0; i < ttls->len; i++)
-        if (ttls->heap[i].seq < build->cut)
-            vec_push(&build->dues, ((IndexFileDue){ttls->heap[i].seq, ttls->heap[i].due_ns}));
+    const uint64_t from = msg_index_base_end(build->stream->index);
+
+    for (size_t i = 0; i < ttls->len; i++) {
+        const TtlDue due = ttls->heap[i];
+        if (due.seq >= from && due.seq < build->cut && !marker_run_of(build->stream, due.seq))
+            vec_push(&build->dues, ((IndexFileDue){due.seq, due.due_ns}));
+    }
 }
 
 /* The generation from which on the stream's files must be written again; UINT64_MAX: none. */

@@ -2,6 +2,7 @@
 #include "base/mem.h"
 #include "io/disk_share.h"
 #include "jetstream/index/subject_order.h"
+#include "jetstream/message/derived_markers.h"
 #include "jetstream/stream/stream_build_private.h"
 
 static SubjectEntry *entry_of(const StreamBuild *build, SubjectId id) {
@@ -22,7 +23,7 @@ static void find_heap_messages(StreamBuild *build) {
     for (size_t p = 0; p < build->aside->page_count; p++) {
         msg_aside_page(build->aside, p, page, slots);
         for (unsigned i = 0, bit = 0; bit < MSG_PAGE_SLOTS; bit++)
-            if (index_file_bit(page->has, bit) && slots[i++]->place & MSG_IN_HEAP)
+            if (index_file_bit(page->has, bit) && slot_has_heap(slots[i++]))
                 vec_push(&build->heap_seqs, page->number * MSG_PAGE_SLOTS + bit);
     }
     mem_free(page);

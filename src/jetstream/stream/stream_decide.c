@@ -3,6 +3,7 @@
 #include "jetstream/call/misspelt_headers.h"
 #include "jetstream/stream/entry_blocks.h"
 #include "jetstream/stream/expected_search.h"
+#include "jetstream/stream/expiry/overdue_write.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/object/object_closing.h"
 #include "jetstream/stream/object/version_guard.h"
@@ -473,6 +474,7 @@ bool stream_admit(Stream *stream, const Record *draft, const PubHeaders *ask,
     }
     if (ask && ask->lease.len)
         stream->js->leases->propose_keeping(stream, draft->time_ns);
+    overdue_expire_for_publish(stream, draft, ask);
     if (stream_decides_early(stream) && draft_has_blocks(stream, draft) &&
         !(ask && expected_search_is_needed(stream, ask))) {
         stream_expire_quietly(stream, draft->time_ns);

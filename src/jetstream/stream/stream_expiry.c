@@ -3,12 +3,15 @@
  * (subject_delete_marker_ttl) new messages are made, so it takes an entry; and so it does where
  * other servers have replicas, whose clocks may differ. */
 #include "io/clock.h"
+#include "jetstream/index/packed.h"
 #include "jetstream/stream/entry_blocks.h"
+#include "jetstream/stream/expiry/expiry_entry.h"
+#include "jetstream/stream/expiry/marker_store.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/stream_jump.h"
 #include "jetstream/stream/stream_parts.h"
 #include "journal/store_memory.h"
-#include "proto/bucket.h"
+#include "journal/store_space.h"
 
 enum {
     TICK_NS = 20 * 1000000, /* at the earliest after now: what is due together goes together */
@@ -16,6 +19,7 @@ enum {
     /* What expires makes a search begin anew, so expiry waits for searches, this long at most. */
     SEARCH_HOLDS_NS_MAX = 1000 * 1000000,
     QUEUE_SLACK = 1024,
+    START_SUBJECTS_MAX = 16 * 1024, /* see expire_at_once */
 };
 
 /* The wall clock may be set meanwhile. */
@@ -47,6 +51,11 @@ static bool is_with_ttl(void *cookie, TtlDue due) {
     return slot && slot->size & MSG_HAS_TTL && stream_due_is_current(stream, due.seq, due.due_ns);
 }
 
+/* The entry of a run of markers stands for all of them. */
+static bool is_awaited(void *cookie, TtlDue due) {
+    return marker_run_of(cookie, due.seq) || is_with_ttl(cookie, due);
+}
+
 /* A key whose newest value is about to expire is gone: no older one becomes its value again. */
 static void drop_history(Stream *stream, uint64_t seq) {
     const MsgSlot *slot = msg_index_get(stream->index, seq);
@@ -57,28 +66,6 @@ static void drop_history(Stream *stream, uint64_t seq) {
     const SubjectEntry *entry = subject_index_entry(&stream->subjects, id);
     while (entry->last == seq && entry->count > 1 && entry->first < seq)
         stream_drop(stream, entry->first, true);
-}
-
-static void store_marker(Stream *stream, Slice subject, int64_t now_ns, bool is_live) {
-    Buf headers = {0};
-    buf_append_lit(&headers, "NATS/1.0\r\nNats-Marker-Reason: MaxAge\r\nNats-TTL: ");
-    duration_write(&headers, stream->config->subject_delete_marker_ttl_ns);
-    buf_append_lit(&headers, "\r\nNats-Rollup: sub\r\n");
-    if (stream_is_bucket(stream)) /* clients that do not know markers know this */
-        buf_append_lit(&headers, KV_OPERATION ": " KV_PURGE "\r\n");
-    buf_append_lit(&headers, "\r\n");
-
-    PubHeaders ask;
-    StoredMsg stored;
-    pub_headers_parse(buf_slice(&headers), &ask);
-    StoreMsg marker = {
-        .subject = subject, .headers = buf_slice(&headers), .ask = &ask, .time_ns = now_ns};
-    if (!stream_passes_by(stream, subject) && stream_store(stream, &marker, &stored) && is_live) {
-        Shared *owner = shared_ref(stored.owner);
-        consumer_set_on_stored(stream->serving, &stored);
-        shared_unref(owner);
-    }
-    buf_done(&headers);
 }
 
 static void expire_one(Stream *stream, uint64_t seq, const MsgSlot *slot, int64_t now_ns,
@@ -93,14 +80,34 @@ static void expire_one(Stream *stream, uint64_t seq, const MsgSlot *slot, int64_
     }
     stream_drop(stream, seq, true);
     if (has_marker && stream_outcome_has_sequence_left(stream))
-        store_marker(stream, buf_slice(&subject), now_ns, is_live);
+        marker_store(stream, buf_slice(&subject), now_ns, is_live);
     buf_done(&subject);
+}
+
+void stream_expire_message(Stream *stream, uint64_t seq, int64_t now_ns, bool is_live) {
+    drop_history(stream, seq);
+    expire_one(stream, seq, msg_index_get(stream->index, seq), now_ns, is_live);
 }
 
 /* Mirrors and sources may have messages with times to live that they are not to mind: these count
  * from the moment on when they are. */
 static bool minds_ttls(const Stream *stream) {
     return stream->config->allow_msg_ttl;
+}
+
+static bool may_age(const Stream *stream, uint64_t seq, const MsgSlot *slot) {
+    return !(slot->size & MSG_NEVER && minds_ttls(stream)) && !stream_is_kept_lease(stream, seq);
+}
+
+static bool has_aged(const Stream *stream, uint64_t seq, const MsgSlot *slot, int64_t now_ns) {
+    return clock_step_stored_ns(stream, seq, slot->time_ns, now_ns) <=
+           now_ns - stream->config->max_age_ns;
+}
+
+bool stream_is_aged(const Stream *stream, uint64_t seq, int64_t now_ns) {
+    const MsgSlot *slot = msg_index_get(stream->index, seq);
+    return stream->config->max_age_ns > 0 && may_age(stream, seq, slot) &&
+           has_aged(stream, seq, slot, now_ns);
 }
 
 /* The first that max_age may take; moves the mark over those that never go. 0 when there is none.
@@ -112,8 +119,7 @@ static uint64_t first_by_age(Stream *stream, const MsgSlot **out_slot) {
     uint64_t seq;
     while ((seq = msg_index_next(stream->index, parts->expiry.age_seq))) {
         *out_slot = msg_index_get(stream->index, seq);
-        const bool is_forever = (*out_slot)->size & MSG_NEVER && minds_ttls(stream);
-        if (!is_forever && !stream_is_kept_lease(stream, seq))
+        if (may_age(stream, seq, *out_slot))
             return seq;
         parts->expiry.age_seq = seq + 1;
     }
@@ -126,41 +132,61 @@ static bool is_ahead(const Stream *stream, uint64_t seq, int64_t now_ns) {
     return clock_step_stored_ns(stream, seq, time_ns, now_ns) != time_ns;
 }
 
+/* The entry has left the queue. If it was that of a run, the next marker takes its place. */
+static void follow_run(Stream *stream, TtlDue due) {
+    const uint64_t next = marker_run_next(stream, due.seq);
+
+    if (next)
+        ttl_queue_push(&stream->parts->expiry.ttls, due.due_ns, next);
+    else
+        marker_run_remove(stream, due.seq);
+}
+
+/* Replicas differ in the entries of removed messages that their queues hold, so those do not count
+ * towards *left. */
 static bool expire_due(Stream *stream, TtlQueue *queue, int64_t now_ns, uint64_t *max,
-                       bool is_live) {
-    while (queue->len && queue->heap[0].due_ns <= now_ns) {
+                       uint64_t *left, bool is_live) {
+    const bool is_stepped = queue != &stream->parts->expiry.ttls;
+
+    while (*left && queue->len && queue->heap[0].due_ns <= now_ns) {
         if ((*max)-- == 0)
             return false;
         TtlDue due = queue->heap[0];
         ttl_queue_pop(queue);
-        if (is_with_ttl(stream, due) &&
-            (queue == &stream->parts->expiry.ttls || is_ahead(stream, due.seq, now_ns))) {
-            drop_history(stream, due.seq);
-            expire_one(stream, due.seq, msg_index_get(stream->index, due.seq), now_ns, is_live);
+        if (is_with_ttl(stream, due) && (!is_stepped || is_ahead(stream, due.seq, now_ns))) {
+            --*left;
+            stream_expire_message(stream, due.seq, now_ns, is_live);
         }
+        if (!is_stepped)
+            follow_run(stream, due);
     }
     return true;
 }
 
-bool stream_expire(Stream *stream, int64_t now_ns, uint64_t max, bool is_live) {
+bool stream_expire_some(Stream *stream, int64_t now_ns, uint64_t max, uint64_t *left,
+                        bool is_live) {
     StreamParts *parts = stream->parts;
     const MsgSlot *slot;
     uint64_t seq;
 
-    while ((seq = first_by_age(stream, &slot)) &&
-           clock_step_stored_ns(stream, seq, slot->time_ns, now_ns) <=
-               now_ns - stream->config->max_age_ns) {
+    while (*left && (seq = first_by_age(stream, &slot)) && has_aged(stream, seq, slot, now_ns)) {
         if (max-- == 0)
             return false;
+        --*left;
         parts->expiry.age_seq = seq + 1;
         expire_one(stream, seq, slot, now_ns, is_live);
     }
-    if (minds_ttls(stream) && (!expire_due(stream, &parts->expiry.ttls, now_ns, &max, is_live) ||
-                               !expire_due(stream, &parts->clock_step.dues, now_ns, &max, is_live)))
+    if (minds_ttls(stream) &&
+        (!expire_due(stream, &parts->expiry.ttls, now_ns, &max, left, is_live) ||
+         !expire_due(stream, &parts->clock_step.dues, now_ns, &max, left, is_live)))
         return false;
     if (parts->expiry.ttls.len > 2 * parts->expiry.ttl_live + QUEUE_SLACK)
-        ttl_queue_keep(&parts->expiry.ttls, is_with_ttl, stream);
+        ttl_queue_keep(&parts->expiry.ttls, is_awaited, stream);
     return true;
+}
+
+bool stream_expire(Stream *stream, int64_t now_ns, uint64_t max, bool is_live) {
+    return stream_expire_some(stream, now_ns, max, &(uint64_t){UINT64_MAX}, is_live);
 }
 
 void stream_expire_quietly(Stream *stream, int64_t now_ns) {
@@ -217,6 +243,8 @@ void stream_expiry_arm(Stream *stream) {
     parts->expiry.due_ns = due_ns;
     int64_t wait_ns = due_ns - jetstream_now_ns(stream->js);
     int64_t least_ns = stream_expires_by_entry(stream) ? ENTRY_TICK_NS : TICK_NS;
+    if (parts->expiry.is_cut_short)
+        least_ns = expiry_is_delayed(stream) ? (int64_t)SPACE_POLL_MS * NS_PER_MS : 0;
     if (wait_ns < least_ns)
         wait_ns = least_ns;
     if (wait_ns > SLEEP_MAX_NS)
@@ -224,20 +252,33 @@ void stream_expiry_arm(Stream *stream) {
     timer_set(stream->group.home, &parts->expiry.timer, clock_mono_ns() + (uint64_t)wait_ns);
 }
 
-static void propose_with(Stream *stream, int64_t now_ns, uint8_t flags) {
+void stream_propose_expiry(Stream *stream, int64_t now_ns, uint8_t flags, Slice headers) {
     Buf position = {0};
     (void)stream_jump_retry(stream); /* a marker takes a sequence */
     republish_write_position(stream, &position);
-    Record draft = {
-        .type = RECORD_EXPIRE, .flags = flags, .time_ns = now_ns, .payload = buf_slice(&position)};
+    Record draft = {.type = RECORD_EXPIRE,
+                    .flags = flags,
+                    .time_ns = now_ns,
+                    .headers = headers,
+                    .payload = buf_slice(&position)};
     if (stream->is_replicated && jetstream_has_level(stream->js, KEEPS_TIMES_LEVEL))
         draft.flags |= RECORD_KEEPS_TIMES;
     if (jetstream_has_level(stream->js, CAPACITY_LEVEL))
         draft.flags |= RECORD_KEEPS_TOUCHES;
     ProposalContext context = {.kind = PROPOSED_EXPIRE};
-    stream->parts->expiry.is_in_flight = true;
     journal_append(stream->js->journal, &stream->group, &draft, &context, true);
     buf_done(&position);
+}
+
+static void propose_with(Stream *stream, int64_t now_ns, uint8_t flags) {
+    Buf bound = {0};
+    if (stream_has_markers(stream) && jetstream_has_level(stream->js, CAPACITY_LEVEL)) {
+        flags |= RECORD_EXPIRES_SOME;
+        packed_write_u64(&bound, journal_markers_per_entry(stream->js->journal));
+    }
+    stream->parts->expiry.is_in_flight = true;
+    stream_propose_expiry(stream, now_ns, flags, buf_slice(&bound));
+    buf_done(&bound);
 }
 
 static void propose_expire(Stream *stream, int64_t now_ns) {
@@ -291,11 +332,22 @@ void stream_log_expiry(Stream *stream) {
     propose_expire(stream, stream_clock(stream));
 }
 
+/* A subject that loses only some of its messages comes from the index files onto the heap. False:
+ * so many have come that the rest needs checkpoints between its steps. */
+static bool expire_at_once(Stream *stream, int64_t now_ns) {
+    const uint64_t subjects_max = stream->subjects.entry_count + START_SUBJECTS_MAX;
+
+    while (!stream_expire(stream, now_ns, STREAM_EXPIRE_PER_TICK, true))
+        if (stream->subjects.entry_count > subjects_max)
+            return false;
+    return true;
+}
+
 void stream_expire_overdue(Stream *stream) {
     int64_t now_ns = stream_clock(stream);
-    if (!stream_expires_by_entry(stream))
-        stream_expire(stream, now_ns, UINT64_MAX, true);
-    else if (expiry_has_blocks(stream, now_ns, 0) && stream_first_due(stream) <= now_ns)
+    if (stream_expires_by_entry(stream)
+            ? expiry_has_blocks(stream, now_ns, 0) && stream_first_due(stream) <= now_ns
+            : !expire_at_once(stream, now_ns))
         propose_expire(stream, now_ns);
 }
 
@@ -310,6 +362,11 @@ static void on_timer(Timer *timer) {
     parts->expiry.due_ns = INT64_MAX;
     if (stream_index_is_lost(stream))
         return;
+    if (expiry_is_delayed(stream)) {
+        stream_expiry_arm(stream);
+        return;
+    }
+    parts->expiry.is_cut_short = false;
     /* An entry can wait for the disk. */
     if (!expiry_has_blocks(stream, now_ns, 0)) {
         if (!parts->expiry.is_in_flight && may_be_due)

@@ -11,11 +11,12 @@ struct StreamJob {
     Link link;
     bool (*step)(Stream *stream, StreamJob *job); /* true: it is over */
     bool (*own_step)(Stream *stream);
-    uint64_t at;     /* the next sequence to look at; 0 = none is left */
-    uint64_t end;    /* unwanted messages are below it */
-    int64_t now_ns;  /* of a trim */
-    PurgeWalk *walk; /* of a rollup */
-    uint64_t *seqs;  /* that were acknowledged; at is a position in them */
+    uint64_t at;         /* the next sequence to look at; 0 = none is left */
+    uint64_t end;        /* unwanted messages are below it */
+    int64_t now_ns;      /* of a trim */
+    bool lowers_history; /* a trim is for a lower max_msgs_per_subject too */
+    PurgeWalk *walk;     /* of a rollup */
+    uint64_t *seqs;      /* that were acknowledged; at is a position in them */
     size_t seq_count;
     FilterLookup *lookup; /* of filters */
     size_t filter_count;
@@ -112,7 +113,23 @@ void stream_job_add_trim(Stream *stream, const StreamConfig *before, int64_t now
     int64_t max = stream->config->max_msgs_per_subject, max_before = before->max_msgs_per_subject;
     StreamJob *job = add(stream, trim, 0);
     job->now_ns = now_ns;
-    job->at = max > 0 && (max_before <= 0 || max < max_before);
+    job->lowers_history = max > 0 && (max_before <= 0 || max < max_before);
+    job->at = job->lowers_history;
+}
+
+static const StreamJob *first_job(const Stream *stream) {
+    return CONTAINER_OF(stream->jobs->all.next, StreamJob, link);
+}
+
+bool stream_jobs_trim_now(const Stream *stream) {
+    return first_job(stream)->step == trim;
+}
+
+/* Only a comparison with the previous config shows that the history is shorter, or that further
+ * jobs are needed. */
+bool stream_jobs_are_resumable(const Stream *stream) {
+    const StreamJob *job = first_job(stream);
+    return job->step == trim && !job->lowers_history && job->link.next == &stream->jobs->all;
 }
 
 /* ---- the steps of another part of the stream ---- */

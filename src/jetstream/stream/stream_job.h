@@ -31,3 +31,9 @@ bool stream_jobs_step(Stream *stream);
 void stream_jobs_bind(Stream *stream, uint64_t index);
 bool stream_jobs_are_of(const Stream *stream, uint64_t index);
 void stream_jobs_free(Stream *stream);
+
+/* While there are jobs. The first one removes what a config's limits do not allow, and an index
+ * file may be written between its steps. */
+bool stream_jobs_trim_now(const Stream *stream);
+/* While there are jobs. Applying their entry anew would do all that is left of them. */
+bool stream_jobs_are_resumable(const Stream *stream);

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "jetstream/index/msg_base.h"
 #include "jetstream/index/packed.h"
+#include "jetstream/message/derived_markers.h"
 #include "jetstream/message/match_scan.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/purge/purge_memo.h"
@@ -12,6 +13,7 @@
 #include "jetstream/stream/remains.h"
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/usage.h"
+#include "journal/store_memory.h"
 
 /* A message whose record never came counts as a message of no bytes. */
 void stream_count_live(Stream *stream, Slice subject, uint32_t slot_size, int sign) {
@@ -90,7 +92,7 @@ void stream_age_drops(Stream *stream) {
 static void drop_bytes(Stream *stream, const MsgSlot *slot, size_t subject_len) {
     if (slot->place & MSG_IN_HEAP) {
         shared_unref(slot_heap(slot));
-        stream->parts->heap_count--;
+        stream->parts->heap_count -= slot_has_heap(slot);
     } else if (!(slot->size & MSG_UNSEEN))
         stream_note_drop(stream, slot->place & ~MSG_REF,
                          stream_live_bytes(subject_len, slot->place, slot->size));
@@ -174,9 +176,14 @@ static void drop_one(Stream *stream, uint64_t seq, RemovalKind kind, bool is_by_
     ASSERT(found);
     /* The slot may be a copy, and the subject is to change. */
     MsgSlot slot = *found;
+    const uint64_t subjects_before = stream->subjects.entry_count;
     SubjectId id = slot.subject = subject_index_own(&stream->subjects, slot.subject);
     Slice subject = stream_slot_subject(stream, &slot);
 
+    /* A subject that keeps other messages stays on the heap until the next index file. */
+    if (stream->subjects.entry_count > subjects_before &&
+        subject_index_entry(&stream->subjects, id)->count > 1)
+        journal_count_stored(stream->js->journal, 1);
     retained_on_removed(stream, seq, id ? subject_index_entry(&stream->subjects, id)->first : 0,
                         is_by_subject_limit);
     if (stream->leases)
@@ -257,6 +264,7 @@ static void drop_messages(Stream *stream, uint64_t next_seq) {
         stream->js->leases->free(stream);
     ttl_queue_done(&parts->expiry.ttls);
     clock_step_forget_all(&parts->clock_step);
+    marker_runs_cut(stream, 0);
     counters_on_removed_all(stream);
     schedules_on_removed_all(stream);
     map64_done(&parts->expiry.given);

@@ -4,12 +4,15 @@
  *     subject << 1 | is_in_heap. subject 0: unknown (damaged); 1: a new one, its text follows (len,
  *     bytes); n + 2: the n-th new one.
  *     in the log: distance of its place to the previous one, signed
- *     in heap (markers, which are no records): headers, payload (len, bytes each)
+ *     in heap (markers, which are no records): headers, payload (len, bytes each); both are empty
+ *     for a derived one
  *     distance of its time to the previous one, signed | (length << 7 | flags) << 1 | is a
  *     tombstone
- *   then those with a time to live: count, and for each: sequence, due time */
+ *   then those with a time to live, but for derived markers: count, and for each: sequence, due
+ * time */
 #include "base/map.h"
 #include "jetstream/index/packed.h"
+#include "jetstream/stream/expiry/marker_store.h"
 #include "jetstream/stream/state_positions.h"
 #include "jetstream/stream/stream_parts.h"
 
@@ -47,8 +50,9 @@ static void save_one(Saver *saver, const MsgSlot *slot) {
         packed_write_slice(out, subject_entry_text(entry));
     }
     if (is_in_heap) {
-        StoredMsg msg;
-        heap_msg_get(slot_heap(slot), &msg);
+        StoredMsg msg = {0};
+        if (!slot_is_derived(slot))
+            heap_msg_get(slot_heap(slot), &msg);
         packed_write_slice(out, msg.headers);
         packed_write_slice(out, msg.payload);
     } else {
@@ -84,7 +88,7 @@ static void save_ttls(Stream *stream, uint64_t from, Buf *out) {
         if (seq < from && !is_refreshed)
             continue; /* the index file has it */
         const MsgSlot *slot = msg_index_get(stream->index, seq);
-        if (!slot || !(slot->size & MSG_HAS_TTL))
+        if (!slot || !(slot->size & MSG_HAS_TTL) || slot_is_derived(slot))
             continue;
         if (is_refreshed && (!stream_due_is_current(stream, seq, ttls->heap[i].due_ns) ||
                              map64_put(&written, seq, stream)))
@@ -130,7 +134,7 @@ typedef struct Loader {
 
 /* One message as it stands in the checkpoint. */
 typedef struct Saved {
-    bool is_in_heap, is_tombstone;
+    bool is_in_heap, is_derived, is_tombstone;
     SubjectId subject;
     Slice headers, payload;
     LogPosition place;
@@ -186,8 +190,10 @@ static bool read_one(Loader *loader, Slice *from, Saved *out_saved) {
     size >>= 1;
     out_saved->size = (uint32_t)(size >> FLAG_BITS) | (uint32_t)(size & ((1 << FLAG_BITS) - 1))
                                                           << FLAG_SHIFT;
+    out_saved->is_derived = out_saved->is_in_heap && out_saved->size & MSG_HAS_HEADERS &&
+                            !out_saved->headers.len && !out_saved->payload.len;
     /* A length that is not the message's would be believed later. */
-    if (out_saved->is_in_heap &&
+    if (out_saved->is_in_heap && !out_saved->is_derived &&
         (out_saved->size & MSG_LEN_MASK) != out_saved->headers.len + out_saved->payload.len)
         return false;
     return out_saved->subject || out_saved->size & (MSG_UNSEEN | MSG_DAMAGED);
@@ -205,9 +211,14 @@ static void add_one(Stream *stream, uint64_t seq, const Saved *saved) {
     if (saved->subject) {
         const SubjectEntry *entry = subject_index_entry(&stream->subjects, saved->subject);
         subject = subject_entry_text(entry);
-        if (saved->is_in_heap)
-            slot->place = heap_place(heap_msg_new(subject, saved->headers, saved->payload));
-        parts->heap_count += saved->is_in_heap;
+        if (saved->is_derived)
+            slot->place = MSG_IN_HEAP;
+        else if (saved->is_in_heap)
+            slot->place = marker_place_loaded(stream, &(StoredMsg){.seq = seq,
+                                                                   .time_ns = saved->time_ns,
+                                                                   .subject = subject,
+                                                                   .headers = saved->headers,
+                                                                   .payload = saved->payload});
         stream_link(stream, saved->subject, seq, slot);
     }
     stream_count_live(stream, subject, saved->size, 1);
@@ -223,7 +234,8 @@ static void add_one(Stream *stream, uint64_t seq, const Saved *saved) {
 static Status load_run(Loader *loader, uint64_t seq, uint64_t len, Slice *from) {
     for (; len; len--, seq++) {
         Saved saved = {0};
-        if (!read_one(loader, from, &saved))
+        if (!read_one(loader, from, &saved) ||
+            (saved.is_derived && !marker_run_of(loader->stream, seq)))
             return ERR_CORRUPT;
         add_one(loader->stream, seq, &saved);
     }
@@ -269,8 +281,12 @@ static Status load_ttls(Stream *stream, Slice *from) {
             continue;
         if (!slot || !(slot->size & MSG_HAS_TTL))
             return ERR_CORRUPT;
-        ttl_queue_push(&stream->parts->expiry.ttls, due_ns, seq);
+        if (!slot_is_derived(slot))
+            ttl_queue_push(&stream->parts->expiry.ttls, due_ns, seq);
     }
+    for (const MarkerRun *run = marker_run_after(stream, 0); run;
+         run = marker_run_after(stream, run->first))
+        ttl_queue_push(&stream->parts->expiry.ttls, run->due_ns, run->first);
     return OK;
 }
 

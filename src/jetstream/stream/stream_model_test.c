@@ -14,6 +14,7 @@
 #include "io/clock.h"
 #include "io/disk.h"
 #include "jetstream/compact/stream_move.h"
+#include "jetstream/index/packed.h"
 #include "proto/headers.h"
 #include "proto/subject.h"
 #include "rig/world_stream.h"
@@ -300,6 +301,21 @@ static void model_expire(int64_t now_ns) {
     }
 }
 
+/* A write to a subject has come before the timer. */
+static void model_expire_named(const Record *record) {
+    const int64_t max_age_ns = model.config->max_age_ns;
+    Slice headers = record->headers;
+    uint64_t seq = 0;
+
+    assert_true(packed_read_u64(&headers, &seq));
+    if (!model_is_live(seq))
+        return;
+    const ModelMsg *msg = model_at(seq);
+    assert_true(msg->due_ns <= record->time_ns ||
+                (max_age_ns > 0 && !msg->never && msg->time_ns + max_age_ns <= record->time_ns));
+    model_expire_one(seq, record->time_ns);
+}
+
 static void model_purge(const Record *record) {
     uint64_t below = bytes_get_u64(record->payload.ptr),
              keep = bytes_get_u64(record->payload.ptr + 8), matching = 0, purged = 0;
@@ -332,7 +348,9 @@ static void before_apply(const ScriptEntry *entry) {
         record = &whole;
     }
     bool has_markers = model.config->subject_delete_marker_ttl_ns > 0;
-    if (!has_markers || record->type == RECORD_EXPIRE)
+    if (record->type == RECORD_EXPIRE && record->flags & RECORD_EXPIRES_ONE)
+        model_expire_named(record);
+    else if (!has_markers || record->type == RECORD_EXPIRE)
         model_expire(record->time_ns);
     if (record->type == RECORD_PUBLISH)
         model_publish(record);

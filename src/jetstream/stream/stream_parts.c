@@ -8,6 +8,7 @@
 #include "jetstream/stream/batch/stream_fast.h"
 #include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/expected_search.h"
+#include "jetstream/stream/expiry/expiry_entry.h"
 #include "jetstream/stream/handoff.h"
 #include "jetstream/stream/object/object_state.h"
 #include "jetstream/stream/puback.h"
@@ -53,6 +54,7 @@ void stream_parts_new(Stream *stream) {
     stream_keys_init(stream);
     list_init(&parts->remains);
     stream_expiry_init(stream);
+    expiry_entry_init(stream);
     republish_init(stream);
     config_retry_init(stream);
     piece_sweep_init(stream);
@@ -161,6 +163,7 @@ void stream_parts_free(Stream *stream) {
     update_race_free(parts->race);
     uploads_done(&parts->uploads);
     dup_window_done(&parts->duplicates);
+    expiry_entry_done(stream);
     ttl_queue_done(&parts->expiry.ttls);
     clock_step_forget_all(&parts->clock_step);
     map64_done(&parts->expiry.given);

@@ -78,6 +78,14 @@ typedef struct Expiry {
     Timer timer;
     int64_t due_ns; /* what the timer is set for; INT64_MAX = not set */
     bool is_in_flight;
+
+    /* expiry/ */
+    bool is_cut_short;            /* the last entry has reached its bound */
+    uint64_t bounded_index, left; /* of an entry that is applied in part: how many may still go */
+    uint64_t unsaved_bytes;       /* of markers, since it has asked for a checkpoint */
+    uint64_t checkpoint, checkpoint_ns; /* the number of that one, and when it has asked */
+    uint64_t start_room;                /* the free space during recovery; 0: not measured */
+    Timer hold;                         /* ends awaits_disk */
 } Expiry;
 
 /* The bytes of an object's chunks so far (object_value_size_max). */
@@ -184,6 +192,15 @@ void stream_set_totals(Stream *stream, uint64_t messages, uint64_t bytes);
 bool stream_never_expires(const Stream *stream);
 /* No message is due before it. INT64_MAX: none ever is. */
 int64_t stream_first_due(Stream *stream);
+/* stream_expire, but each message that goes is taken from *left, and the expiry ends at 0. All
+ * replicas count alike. */
+bool stream_expire_some(Stream *stream, int64_t now_ns, uint64_t max, uint64_t *left, bool is_live);
+/* The live message seq expires, and in a bucket so does its history if it is its key's value. */
+void stream_expire_message(Stream *stream, uint64_t seq, int64_t now_ns, bool is_live);
+/* Whether max_age has ended the live message seq by then. */
+bool stream_is_aged(const Stream *stream, uint64_t seq, int64_t now_ns);
+/* Appends a RECORD_EXPIRE. The timer does not wait for it. */
+void stream_propose_expiry(Stream *stream, int64_t now_ns, uint8_t flags, Slice headers);
 
 /* ---- stream_due.c ---- */
 

@@ -1,16 +1,18 @@
 /* The first part of a stream's state in a checkpoint. All numbers are packed (packed.h):
  *   version | layout (len, bytes; index_layout.h) | config JSON (len, bytes) | created | clock |
- *   first_seq | last_seq | last_time | last msg id (len, bytes) | messages | duplicates
- *   (dup_window.h)
- * The messages are in stream_base.c, then stream_messages.c. Version 5 lacks the layout, and is
- * written unless the stream has several index files. Version 4 lacks what was moved, and version 3
+ *   first_seq | last_seq | last_time | last msg id (len, bytes) | runs of derived markers (len,
+ *   bytes; derived_markers.h) | messages | duplicates (dup_window.h)
+ * The messages are in stream_base.c, then stream_messages.c. The lowest version that can hold the
+ * state is written: 6 lacks the runs, and 5 also the layout, which only several index files need.
+ * Version 4 lacks what was moved, and version 3
  * the part of stream_base.c; earlier ones have only positions (stream_places.c). */
 #include "jetstream/index/packed.h"
+#include "jetstream/message/derived_markers.h"
 #include "jetstream/stream/state_positions.h"
 #include "jetstream/stream/stream_group.h"
 #include "jetstream/stream/stream_parts.h"
 
-enum { VERSION_WITHOUT_LAYOUT = 5, STREAM_STATE_VERSION = 6 };
+enum { VERSION_WITHOUT_LAYOUT = 5, VERSION_WITHOUT_RUNS = 6, STREAM_STATE_VERSION = 7 };
 
 MessagesForm stream_form_now(const Stream *stream) {
     const IndexStack *stack = subject_index_stack(&stream->subjects);
@@ -21,9 +23,11 @@ MessagesForm stream_form_now(const Stream *stream) {
                           .layout = buf_slice(&stack->layout_bytes)};
 }
 
-static void write_version(Buf *out, Slice layout) {
-    packed_write_u64(out, layout.len ? STREAM_STATE_VERSION : VERSION_WITHOUT_LAYOUT);
-    if (layout.len)
+static void write_version(Buf *out, Slice layout, bool has_runs) {
+    packed_write_u64(out, has_runs     ? STREAM_STATE_VERSION
+                          : layout.len ? VERSION_WITHOUT_RUNS
+                                       : VERSION_WITHOUT_LAYOUT);
+    if (has_runs || layout.len)
         packed_write_slice(out, layout);
 }
 
@@ -32,25 +36,40 @@ static bool read_layout(Slice *from, uint64_t version, Slice *out_layout) {
     return version <= VERSION_WITHOUT_LAYOUT || packed_read_slice(from, out_layout);
 }
 
+static bool read_runs(Slice *from, uint64_t version, Slice *out_runs) {
+    *out_runs = (Slice){0};
+    return version <= VERSION_WITHOUT_RUNS || packed_read_slice(from, out_runs);
+}
+
+static void write_runs(const Stream *stream, Buf *out) {
+    Buf runs = {0};
+    marker_runs_save(stream, &runs);
+    packed_write_slice(out, buf_slice(&runs));
+    buf_done(&runs);
+}
+
 void stream_state_add_layout(Buf *state, const IndexStack *stack) {
     Buf head = {0};
     if (!stack->layout_bytes.len)
         return;
-    ASSERT(state->ptr[0] == VERSION_WITHOUT_LAYOUT);
-    write_version(&head, buf_slice(&stack->layout_bytes));
+    const bool has_runs = state->ptr[0] == STREAM_STATE_VERSION;
+    const size_t replaced = has_runs ? 2 : 1; /* the version, and an empty layout */
+    ASSERT(has_runs ? state->ptr[1] == 0 : state->ptr[0] == VERSION_WITHOUT_LAYOUT);
+    write_version(&head, buf_slice(&stack->layout_bytes), has_runs);
     (void)buf_reserve(state, head.len); /* in place, as a state may be large */
-    memmove(state->ptr + head.len, state->ptr + 1, state->len - 1);
+    memmove(state->ptr + head.len, state->ptr + replaced, state->len - replaced);
     memcpy(state->ptr, head.ptr, head.len);
-    state->len += head.len - 1;
+    state->len += head.len - replaced;
     buf_done(&head);
 }
 
 void stream_state_save(Stream *stream, const MessagesForm *form, Buf *out) {
     StreamParts *parts = stream->parts;
+    const bool has_runs = form && marker_runs_end(stream);
     Buf json = {0};
 
     stream_config_write(&json, stream->config, false);
-    write_version(out, form ? form->layout : (Slice){0});
+    write_version(out, form ? form->layout : (Slice){0}, has_runs);
     packed_write_slice(out, buf_slice(&json));
     packed_write_i64(out, stream->created_ns);
     packed_write_i64(out, clock_step_reached_ns(stream));
@@ -58,6 +77,8 @@ void stream_state_save(Stream *stream, const MessagesForm *form, Buf *out) {
     packed_write_u64(out, stream->state.last_seq);
     packed_write_i64(out, stream->state.last_time_ns);
     packed_write_slice(out, buf_slice(&parts->last_msg_id));
+    if (has_runs)
+        write_runs(stream, out);
     if (form) {
         stream_save_base(stream, form, out);
         stream_save_messages(stream, form, out);
@@ -80,7 +101,7 @@ static bool skip_head(Slice *from, uint64_t *out_version, Slice *out_layout) {
            packed_read_slice(from, &text) && packed_read_i64(from, &time_ns) &&
            packed_read_i64(from, &time_ns) && packed_read_u64(from, &number) &&
            packed_read_u64(from, &number) && packed_read_i64(from, &time_ns) &&
-           packed_read_slice(from, &text);
+           packed_read_slice(from, &text) && read_runs(from, *out_version, &text);
 }
 
 IndexFileList stream_state_index_files(Slice state) {
@@ -108,7 +129,7 @@ bool stream_state_positions(Slice *from, StatePositions *positions) {
 /* ---- load ---- */
 
 Status stream_state_load_head(Stream *stream, Slice *from, StateHead *out_head) {
-    Slice json;
+    Slice json, runs;
     if (!packed_read_u64(from, &out_head->version))
         return ERR_CORRUPT;
     if (out_head->version == 0 || out_head->version > STREAM_STATE_VERSION)
@@ -120,6 +141,8 @@ Status stream_state_load_head(Stream *stream, Slice *from, StateHead *out_head) 
         !packed_read_u64(from, &stream->state.last_seq) ||
         !packed_read_i64(from, &stream->state.last_time_ns) ||
         !packed_read_slice(from, &out_head->last_msg_id) ||
+        !read_runs(from, out_head->version, &runs) ||
+        (runs.len && !marker_runs_load(stream, runs)) ||
         stream_config_parse_stored(json, &out_head->config))
         return ERR_CORRUPT;
     stream->applied_ns = stream->clock_ns;

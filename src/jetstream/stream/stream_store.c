@@ -1,6 +1,7 @@
 /* Stores an accepted message, and notifies its publisher and the consumers. The result depends only
  * on the entry and the state; recovery does the same without notifying anybody. */
 #include "bus/trace.h"
+#include "jetstream/message/derived_markers.h"
 #include "jetstream/stream/batch/stream_fast.h"
 #include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/lease_ops.h"
@@ -95,6 +96,8 @@ bool stream_store(Stream *stream, const StoreMsg *msg, StoredMsg *out_msg) {
             stream_blob_stored(stream, seq, msg->blob, msg->headers.len);
         else
             stream_note_payload(stream, seq, msg->payload);
+    } else if (msg->is_derived) {
+        slot->place = MSG_IN_HEAP;
     } else {
         Shared *heap = heap_msg_new(msg->subject, msg->headers, msg->payload);
         slot->place = heap_place(heap);
@@ -106,7 +109,11 @@ bool stream_store(Stream *stream, const StoreMsg *msg, StoredMsg *out_msg) {
         counters_on_stored(stream, msg->subject, seq, msg->headers, msg->payload);
     if (stream->config->allow_msg_schedules)
         schedules_on_stored(stream, seq, msg);
-    stream_await_ttl(stream, seq, due_ns);
+    if (!msg->is_derived ||
+        marker_runs_add(stream, seq, due_ns, stream->config->subject_delete_marker_ttl_ns))
+        stream_await_ttl(stream, seq, due_ns);
+    else /* the queue has its run already */
+        parts->expiry.ttl_live += due_ns != INT64_MAX;
     stream_count_live(stream, msg->subject, size, 1);
     state->last_seq = seq;
     state->last_time_ns = msg->time_ns;
@@ -115,7 +122,7 @@ bool stream_store(Stream *stream, const StoreMsg *msg, StoredMsg *out_msg) {
         state->first_time_ns = msg->time_ns;
     }
     /* The heap copy must outlive its own eviction while the caller looks at it. */
-    Shared *kept = msg->place ? NULL : shared_ref(out_msg->owner);
+    Shared *kept = msg->place || msg->is_derived ? NULL : shared_ref(out_msg->owner);
     if (ended_lease)
         stream_end_kept_lease(stream, ended_lease);
     stream_enforce_limits(stream, id);

@@ -113,6 +113,7 @@ typedef struct StoreMsg {
     bool is_copy;     /* the record at place is a RECORD_COPY */
     bool is_unwanted; /* it takes the sequence, and is not stored */
     bool rolls_up;    /* even then */
+    bool is_derived;  /* a marker whose bytes are not kept (derived_markers.h) */
     bool is_alone;    /* in its entry: a large rollup may go on in steps (stream_job.h) */
 } StoreMsg;
 /* An unwanted message takes its sequence. */

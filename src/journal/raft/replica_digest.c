@@ -93,9 +93,15 @@ void replica_send_digest(Replica *replica) {
         compare(replica, &fills->digests.at[i]);
 }
 
+/* The checkpoint may have a part of the next entry (JournalGroup.is_resumable). */
+static bool may_be_between_entries(const Replica *replica) {
+    const JournalGroup *group = replica->group;
+    return group->index_applied == group->index_loaded && replica->recovered > group->index_loaded;
+}
+
 static bool has_sequence(const Replica *replica) {
     return replica->group->ops->fill && is_comparable(replica) && !replica->is_in_steps &&
-           !replica->group->fill_index;
+           !replica->group->fill_index && !may_be_between_entries(replica);
 }
 
 void replica_add_sequence(const Replica *replica, ConsensusMessage *append) {

@@ -126,6 +126,9 @@ enum {
 enum {
     RECORD_KEEPS_TIMES = 0x01, /* if the clock goes back by it, that may be undone (clock_step.h) */
     RECORD_FORGETS_IDS = 0x02, /* message ids outside the duplicate window go; LIMITS_LEVEL */
+    /* Where expiry makes markers, from CAPACITY_LEVEL on (expiry_entry.c): */
+    RECORD_EXPIRES_SOME = 0x08, /* no more messages go than the headers say */
+    RECORD_EXPIRES_ONE = 0x10,  /* only the message goes that the headers name */
 };
 
 /* Record.flags of RECORD_BLOB. */

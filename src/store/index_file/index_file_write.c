@@ -6,8 +6,8 @@
 #include "store/index_file/index_file_merge.h"
 #include "store/index_file/index_handle.h"
 
-/* After so many pages of the merged files, what was read leaves the block cache. */
-enum { FORGET_PAGES = 8192 };
+/* After so many pages or dues of the merged files, what was read leaves the block cache. */
+enum { FORGET_PAGES = 8192, FORGET_DUES = 256 * 1024 };
 
 /* ---- pages: those of the merged files, then the new ones ---- */
 
@@ -222,11 +222,40 @@ static void write_messages(IndexFileMerge *merge, IndexFileFill *page) {
     vec_done(&slots.segments);
 }
 
+/* ---- dues ---- */
+
+static bool is_live_in_base(const IndexFileMerge *merge, uint64_t seq) {
+    const uint64_t number = seq / INDEX_FILE_PAGE_SLOTS;
+    const IndexPagePatch *patch = index_patch_page(&merge->in->changes, number);
+    uint64_t live[INDEX_FILE_PAGE_WORDS];
+    size_t page;
+
+    if (patch)
+        return index_file_bit(patch->live, seq % INDEX_FILE_PAGE_SLOTS);
+    if (!index_stack_find_page(merge->base, number, &page))
+        return false;
+    index_stack_live(merge->base, page, live);
+    return index_file_bit(live, seq % INDEX_FILE_PAGE_SLOTS);
+}
+
+static void copy_dues(const IndexFileMerge *merge, const IndexFile *file) {
+    const size_t count = index_file_due_count(file);
+
+    for (size_t i = 0; i < count && merge->out->status == OK; i++) {
+        const IndexFileDue due = index_file_due(file, i);
+        if (is_live_in_base(merge, due.seq))
+            index_writer_put(merge->out, &due, sizeof due);
+        if (i % FORGET_DUES == FORGET_DUES - 1)
+            forget_merged(merge);
+    }
+}
+
 static void write_dues(const IndexFileMerge *merge) {
     index_writer_begin_section(merge->out, INDEX_FILE_DUES);
+    for (size_t l = merge->kept; l < merge->base->len; l++)
+        copy_dues(merge, merge->base->levels[l].file);
     for (size_t i = 0; i < merge->in->due_count; i++)
-        if (merge->in->dues[i].seq >= merge->start)
-            index_writer_put(merge->out, &merge->in->dues[i], sizeof(IndexFileDue));
+        index_writer_put(merge->out, &merge->in->dues[i], sizeof(IndexFileDue));
     index_writer_end_section(merge->out, INDEX_FILE_DUES);
 }
 

@@ -58,7 +58,7 @@ typedef struct IndexInput {
     size_t page_count; /* ascending, none of them empty; each is asked for more than once */
     void (*page)(void *cookie, size_t page, IndexFileFill *out_fill);
 
-    const IndexFileDue *dues; /* of all messages below end */
+    const IndexFileDue *dues; /* of the new messages; merged files bring their own */
     size_t due_count;
     const Cipher *cipher;                 /* NULL: not encrypted */
     const struct AtomicCount *is_hurried; /* NULL, or once it is not 0: given up, ERR_CLOSED */

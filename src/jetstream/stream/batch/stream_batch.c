@@ -11,6 +11,7 @@
 #include "jetstream/stream/batch/batch_counts.h"
 #include "jetstream/stream/entry_blocks.h"
 #include "jetstream/stream/expected_search.h"
+#include "jetstream/stream/expiry/overdue_write.h"
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/purge/delete_marker.h"
 #include "proto/headers.h"
@@ -245,6 +246,7 @@ static void propose(Stream *stream, const Record *entry, Slice reply, Trace *tra
                                .pointer = trace};
     if (trace)
         trace_hold(trace);
+    overdue_expire_for_batch(stream, entry);
     if (stream_decides_early(stream) && draft_has_blocks(stream, entry) &&
         !expected_search_is_needed_by_batch(stream, entry)) {
         stream_expire_quietly(stream, entry->time_ns);

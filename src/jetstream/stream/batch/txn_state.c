@@ -7,6 +7,7 @@
 #include "jetstream/index/packed.h"
 #include "jetstream/stream/batch/stream_batch.h"
 #include "jetstream/stream/batch/txn_decide.h"
+#include "jetstream/stream/expiry/overdue_write.h"
 #include "jetstream/stream/object/write_receipts.h"
 #include "journal/lock_wait.h"
 #include "proto/json_members.h"
@@ -237,6 +238,7 @@ static void append_operations(Stream *stream, const Record *draft, ApiCall *call
                               bool frees_room) {
     const ProposalContext context = {.kind = PROPOSED_TXN, .pointer = call};
 
+    overdue_expire_for_batch(stream, draft);
     call->wait.mark = id;
     stream_note_flight(stream, draft);
     journal_append(stream->js->journal, &stream->group, draft, &context,

@@ -2,6 +2,7 @@
 
 #include "base/arith.h"
 #include "jetstream/index/msg_base.h"
+#include "jetstream/stream/expiry/marker_store.h"
 #include "jetstream/stream/stream_parts.h"
 #include "journal/store_memory.h"
 #include "store/index_file/index_stack_write.h"
@@ -10,6 +11,7 @@ enum {
     /* About what each takes in a checkpoint, without its subject. */
     MESSAGE_BYTES = 12,
     MARKER_BYTES = 112,
+    MARKER_RUN_BYTES = 16,
     EDIT_BYTES = 8, /* or a move */
     CONSUMER_BYTES = 200,
     PENDING_BYTES = 8,
@@ -30,21 +32,23 @@ static uint64_t text_bytes(const SubjectLengths *seen, uint64_t count, uint64_t 
     return seen->bytes + (count - seen->count) * usual;
 }
 
-/* Keys that will expire, and leave a marker. */
+/* Keys that will expire, and leave a marker that checkpoints hold. Further markers are derived, and
+ * take the place of their keys in the index files. */
 static uint64_t count_markers_to_come(const Stream *stream) {
     const uint64_t keys = stream->state.num_subjects;
 
     if (!stream_has_markers(stream) || stream_never_expires(stream))
         return 0;
-    return minus_or_zero(
-        stream->config->max_age_ns > 0 ? keys : least(keys, stream->parts->expiry.ttl_live),
-        stream->parts->heap_count);
+    const uint64_t expiring =
+        stream->config->max_age_ns > 0 ? keys : least(keys, stream->parts->expiry.ttl_live);
+    return minus_or_zero(least(expiring, marker_saved_max(stream)), stream->parts->heap_count);
 }
 
 /* What each checkpoint repeats, whether or not the stream gets an index file. */
 static uint64_t repeated_bytes(const Stream *stream, const MsgBase *base) {
     const DupWindow *ids = &stream->parts->duplicates;
     uint64_t bytes = stream->parts->forecast.consumer_bytes +
+                     marker_runs_count(stream) * MARKER_RUN_BYTES +
                      minus_or_zero(ids->end - ids->begin, ids->len * ID_SAVED_BYTES);
 
     if (base)

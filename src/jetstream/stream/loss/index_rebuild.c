@@ -76,7 +76,8 @@ void index_rebuild_relieve_heap(JournalGroup *group) {
     Stream *stream = (Stream *)group;
     const uint64_t cut = (stream->state.last_seq + 1) / MSG_PAGE_SLOTS * MSG_PAGE_SLOTS;
 
-    if (!stream->unseen && cut > msg_index_base_end(stream->index) &&
+    /* Removals alone may have brought many subjects onto the heap. */
+    if (!stream->unseen && cut && cut >= msg_index_base_end(stream->index) &&
         stream_build_has_many_changes(stream, cut) &&
         journal_begin_index_file(stream->js->journal, group))
         write_below(stream, cut);

@@ -56,13 +56,22 @@ static EntryOutcome align_before(Stream *stream, OutcomeKind kind, uint64_t inde
     return outcomes->replay == REPLAY_EXACT ? (EntryOutcome){0} : noted;
 }
 
+/* The checkpoint was made between two steps of this expiry, and has some of its markers. */
+static bool is_resumed(const Stream *stream, const Record *record) {
+    EntryOutcome noted;
+
+    return record->type == RECORD_EXPIRE && record->index == stream->group.index_loaded + 1 &&
+           find(stream, OUTCOME_APPLIED, record->index, &noted) &&
+           noted.base < stream_used_seq(stream);
+}
+
 void stream_outcome_begin(Stream *stream, const Entry *entry) {
     StreamOutcomes *outcomes = &stream->parts->outcomes;
     const uint64_t index = entry->record->index;
 
     if (outcomes->current.index == index)
         return;
-    if (!entry->context && follows_notes(stream))
+    if (!entry->context && follows_notes(stream) && !is_resumed(stream, entry->record))
         outcomes->noted = align_before(stream, OUTCOME_APPLIED, index);
     else
         outcomes->replay = REPLAY_EXACT;

@@ -1,6 +1,7 @@
 /* The follower stores the chunks of a fill. Limits do not apply: the leader has applied them. */
 #include "base/bytes.h"
 #include "jetstream/index/packed.h"
+#include "jetstream/message/derived_markers.h"
 #include "jetstream/message/stream_index.h"
 #include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/expected_search.h"
@@ -48,6 +49,7 @@ void stream_fill_settle(Stream *stream) {
     void *due_ns;
     for (size_t at = 0; map64_next(&stream->parts->expiry.given, &at, &seq, &due_ns);)
         stream_queue_due(stream, seq, (int64_t)(intptr_t)due_ns);
+    marker_runs_cut(stream, stream->state.last_seq + 1);
     stream_settle_places(stream);
 }
 
