@@ -387,7 +387,7 @@ static void on_soon(const JournalGroup *group, const Record *record, unsigned st
 
 static bool is_ready(JournalGroup *group, const Record *record) {
     Stream *stream = (Stream *)group;
-    if ((group->is_resumable || record->type == RECORD_EXPIRE) &&
+    if ((group->is_resumable || record->type == RECORD_EXPIRE || record->type == RECORD_PURGE) &&
         expiry_holds_entry(stream, record))
         return false;
     if (!stream->index->base || group->is_retired)

@@ -19,6 +19,7 @@
 #include "jetstream/stream/republish.h"
 #include "jetstream/stream/schedule/schedules.h"
 #include "jetstream/stream/stream_group.h"
+#include "jetstream/stream/stream_job.h"
 #include "jetstream/stream/stream_jump.h"
 
 /* What a feature keeps beside the messages. A tag is never used again for something else; a section
@@ -54,6 +55,7 @@ static const Section sections[] = {
     {24, republish_save, republish_load},
     {25, stream_jump_save, stream_jump_load},
     {26, stream_keeping_save, stream_keeping_load},
+    {27, stream_trim_save, stream_trim_load},
     {30, stream_txn_save, stream_txn_load},
     {31, txn_state_save, txn_state_load},
     {28, write_receipts_save, write_receipts_load},

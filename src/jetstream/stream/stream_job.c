@@ -3,8 +3,11 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "jetstream/index/packed.h"
 #include "jetstream/stream/purge/purge_walk.h"
 #include "jetstream/stream/stream_parts.h"
+
+enum { TRIM_VERSION = 1 };
 
 typedef struct StreamJob StreamJob;
 struct StreamJob {
@@ -113,7 +116,9 @@ void stream_job_add_trim(Stream *stream, const StreamConfig *before, int64_t now
     int64_t max = stream->config->max_msgs_per_subject, max_before = before->max_msgs_per_subject;
     StreamJob *job = add(stream, trim, 0);
     job->now_ns = now_ns;
-    job->lowers_history = max > 0 && (max_before <= 0 || max < max_before);
+    job->lowers_history =
+        max > 0 && (max_before <= 0 || max < max_before || stream->parts->resumes_trim);
+    stream->parts->resumes_trim = false;
     job->at = job->lowers_history;
 }
 
@@ -125,11 +130,25 @@ bool stream_jobs_trim_now(const Stream *stream) {
     return first_job(stream)->step == trim;
 }
 
-/* Only a comparison with the previous config shows that the history is shorter, or that further
- * jobs are needed. */
+/* Only a comparison with the previous config shows that further jobs are needed, or that the
+ * history is shorter. A section of the checkpoint tells the latter, which earlier releases lack. */
 bool stream_jobs_are_resumable(const Stream *stream) {
     const StreamJob *job = first_job(stream);
-    return job->step == trim && !job->lowers_history && job->link.next == &stream->jobs->all;
+    return job->step == trim && job->link.next == &stream->jobs->all &&
+           (!job->lowers_history || jetstream_has_level(stream->js, CAPACITY_LEVEL));
+}
+
+void stream_trim_save(Stream *stream, Buf *out) {
+    if (stream->parts->resumes_trim || (stream->jobs && first_job(stream)->lowers_history))
+        packed_write_u64(out, TRIM_VERSION);
+}
+
+Status stream_trim_load(Stream *stream, Slice bytes) {
+    uint64_t version;
+    if (!packed_read_u64(&bytes, &version))
+        return ERR_CORRUPT;
+    stream->parts->resumes_trim = true;
+    return version == TRIM_VERSION ? OK : ERR_VERSION;
 }
 
 /* ---- the steps of another part of the stream ---- */

@@ -37,3 +37,6 @@ void stream_jobs_free(Stream *stream);
 bool stream_jobs_trim_now(const Stream *stream);
 /* While there are jobs. Applying their entry anew would do all that is left of them. */
 bool stream_jobs_are_resumable(const Stream *stream);
+/* A section of the checkpoint: the next entry has begun to shorten the history. */
+void stream_trim_save(Stream *stream, Buf *out);
+MUST_CHECK Status stream_trim_load(Stream *stream, Slice bytes);

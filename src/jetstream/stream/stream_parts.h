@@ -130,6 +130,7 @@ struct StreamParts {
     Expiry expiry;
     bool keeps_leases;  /* an entry has said that no limit removes a lease (lease_ops.h) */
     uint64_t evict_seq; /* all messages below it are such leases */
+    bool resumes_trim;  /* the checkpoint was made while a config shortened the history */
     ClockStep clock_step;
     DupWindow duplicates;
     Buf last_msg_id; /* of the last stored message */

@@ -221,6 +221,8 @@ bool stream_apply_purge(Stream *stream, const Record *record, ApiCall *call, boo
             consumer_set_on_purged(stream->serving, record->subject, result.first_kept);
     }
     end_entry(stream, record, call, API_OK, result.purged);
+    if (!is_live)
+        journal_relieve_start(stream->js->journal);
     return true;
 }
 

@@ -3,6 +3,7 @@
  * does. */
 #include "jetstream/stream/expiry/expiry_entry.h"
 
+#include "base/bytes.h"
 #include "io/clock.h"
 #include "jetstream/index/packed.h"
 #include "jetstream/stream/stream_parts.h"
@@ -61,20 +62,39 @@ bool expiry_is_delayed(const Stream *stream) {
 }
 
 /* A leader goes by its own memory and that of a majority, so a follower minds its own. */
-static bool is_next_on_follower(const Stream *stream, const Record *record) {
+static bool is_expiry_on_follower(const Stream *stream, const Record *record) {
     return record->type == RECORD_EXPIRE && stream->group.replica && !stream->is_started &&
-           stream_has_markers(stream) && !stream->parts->outcomes.current.index;
+           stream_has_markers(stream);
+}
+
+/* Each part of a large purge brings the subjects that keep other messages onto the heap. */
+static bool is_growing_purge(const Stream *stream, const Record *record) {
+    if (record->type != RECORD_PURGE || record->payload.len < sizeof(uint64_t))
+        return false;
+    const uint64_t below_seq = bytes_get_u64(record->payload.ptr);
+    return below_seq && below_seq <= stream->state.last_seq && stream->index->base &&
+           stream->state.messages > stream->state.num_subjects &&
+           stream->subjects.entry_count > journal_inline_max(stream->js->journal);
+}
+
+static bool must_wait(const Stream *stream, const Record *record) {
+    const Journal *journal = stream->js->journal;
+
+    if (stream->group.is_resumable && awaits_checkpoint(stream))
+        return true;
+    if (!journal_awaits_memory(journal))
+        return false;
+    return stream->group.is_resumable ||
+           (!stream->parts->outcomes.current.index && !stream->jobs &&
+            (is_expiry_on_follower(stream, record) || is_growing_purge(stream, record)));
 }
 
 bool expiry_holds_entry(Stream *stream, const Record *record) {
     JournalGroup *group = &stream->group;
 
-    if (!(group->is_resumable || is_next_on_follower(stream, record)) || group->is_memory ||
-        group->is_retired)
+    if (group->is_memory || group->is_retired || !must_wait(stream, record))
         return false;
-    if (!journal_awaits_memory(stream->js->journal) &&
-        !(group->is_resumable && awaits_checkpoint(stream)))
-        return false;
+    group->is_resumable = true; /* also if it has not begun: the checkpoint must not wait for it */
     group->awaits_disk = true;
     timer_set(group->home, &stream->parts->expiry.hold,
               clock_mono_ns() + (uint64_t)SPACE_POLL_MS * NS_PER_MS);

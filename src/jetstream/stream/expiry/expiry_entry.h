@@ -9,7 +9,8 @@
 
 /* Removes what the entry says is due. False, only if is_live: more is left for the next turn. */
 bool expiry_apply(Stream *stream, const Record *record, bool is_live);
-/* For GroupOps.is_ready. True: the entry waits for a checkpoint, and awaits_disk is set. */
+/* For GroupOps.is_ready. True: the entry, an expiry or another large removal, waits for a
+ * checkpoint, and awaits_disk is set. */
 bool expiry_holds_entry(Stream *stream, const Record *record);
 /* True: the leader proposes no expiry now, and asks again after SPACE_POLL_MS. */
 bool expiry_is_delayed(const Stream *stream);

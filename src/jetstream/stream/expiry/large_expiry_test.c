@@ -41,11 +41,15 @@ static MemoryUse measure(void) {
     return (MemoryUse){.size = heap_bytes(), .limit = memory_limit};
 }
 
+static void note_peak(void) {
+    if (heap_bytes() > peak_bytes)
+        peak_bytes = heap_bytes();
+}
+
 WRAP(void, stream_drop, Stream *stream, uint64_t seq, bool has_advisory) {
     __real_stream_drop(stream, seq, has_advisory);
     measured = stream;
-    if (heap_bytes() > peak_bytes)
-        peak_bytes = heap_bytes();
+    note_peak();
 }
 
 static Stream *bucket(void) {
@@ -85,13 +89,8 @@ static void begin(uint8_t level, uint64_t checkpoint_bytes) {
     world_open();
 }
 
-static void end(void) {
-    measured = NULL;
-    world_done();
-}
-
 #define STEP_UNTIL(condition)                                                                      \
-    for (unsigned steps = 0; !(condition); world_step(1))                                          \
+    for (unsigned steps = 0; !(condition); world_step(1), note_peak())                             \
     assert_in_range(++steps, 0, STEPS_MAX)
 
 static void make_checkpoint(void) {
@@ -122,9 +121,9 @@ static void let_pass(unsigned seconds) {
 }
 
 static void lose_power(void) {
-    measured = NULL;
     disk_sim_stop_now();
     world_close();
+    measured = NULL;
     disk_sim_power_cut();
     peak_bytes = 0;
 }
@@ -174,7 +173,7 @@ static void expect_bounded_expiry(void) {
     assert_in_range(peak_bytes, 0, LIMIT_BYTES);
     expect_markers();
     expect_markers_to_end_in_time();
-    end();
+    world_done();
 }
 
 static void keys_expire_in_bounded_entries_after_an_outage(void **state) {
@@ -214,7 +213,7 @@ static void expiry_waits_for_a_checkpoint_and_a_purge_passes(void **state) {
     world_succeed(API "STREAM.PURGE.KV_b", "");
     assert_int_equal(bucket()->state.messages, 0);
     assert_in_range(bucket()->state.last_seq, KEYS + 1, 2 * KEYS - 1);
-    end();
+    world_done();
 }
 
 /* Earlier releases wrote such an entry too. */
@@ -231,7 +230,7 @@ static void a_start_replays_one_entry_for_all_keys_within_its_memory(void **stat
     assert_in_range(peak_bytes, 1, LIMIT_BYTES);
     expect_markers();
     expect_markers_to_end_in_time();
-    end();
+    world_done();
 }
 
 static void a_checkpoint_is_made_within_one_entry_for_all_keys(void **state) {
@@ -254,7 +253,7 @@ static void a_checkpoint_is_made_within_one_entry_for_all_keys(void **state) {
     assert_int_equal(msg_index_get(bucket()->index, KEYS + 1)->time_ns,
                      msg_index_get(bucket()->index, 2 * KEYS)->time_ns);
     expect_markers_to_end_in_time();
-    end();
+    world_done();
 }
 
 static void a_start_keeps_few_of_the_markers_of_a_checkpoint(void **state) {
@@ -273,13 +272,24 @@ static void a_start_keeps_few_of_the_markers_of_a_checkpoint(void **state) {
     world_open();
     expect_markers();
     expect_markers_to_end_in_time();
-    end();
+    world_done();
+}
+
+typedef enum Removal { BY_AGE, BY_LOWER_TTL, BY_LOWER_HISTORY, BY_PURGE, REMOVALS } Removal;
+
+static void begin_removal(Removal how) {
+    if (how == BY_LOWER_TTL)
+        world_tell(API "STREAM.UPDATE.KV_b", "_INBOX.x", config(2, HOUR_S, 0));
+    else if (how == BY_LOWER_HISTORY)
+        world_tell(API "STREAM.UPDATE.KV_b", "_INBOX.x", config(1, 2 * HOUR_S, 0));
+    else if (how == BY_PURGE)
+        world_tell(API "STREAM.PURGE.KV_b", "_INBOX.x", text("{\"keep\":%u}", KEYS));
 }
 
 /* Each key keeps its newer value, so its subject comes onto the heap. */
-static void check_expiry_of_history(bool lowers_ttl) {
+static void check_removal_of_old_values(Removal how) {
     begin(0, 0);
-    world_succeed(API "STREAM.CREATE.KV_b", config(2, lowers_ttl ? 2 * HOUR_S : HOUR_S, 0));
+    world_succeed(API "STREAM.CREATE.KV_b", config(2, how == BY_AGE ? HOUR_S : 2 * HOUR_S, 0));
     put_keys(KEYS);
     let_pass(HOUR_S / 2);
     put_keys(KEYS);
@@ -288,21 +298,23 @@ static void check_expiry_of_history(bool lowers_ttl) {
     memory_limit = LIMIT_BYTES;
     let_pass(HOUR_S / 2);
     world_open();
-    if (lowers_ttl)
-        world_tell(API "STREAM.UPDATE.KV_b", "_INBOX.x", config(2, HOUR_S, 0));
-    STEP_UNTIL(bucket()->state.first_seq > KEYS);
+    measured = bucket();
+    begin_removal(how);
+    const uint64_t crash_seq = how == BY_PURGE ? KEYS : KEYS / 4 * 3; /* a purge would not go on */
+    STEP_UNTIL(bucket()->state.first_seq > crash_seq);
     assert_in_range(peak_bytes, 1, LIMIT_BYTES);
     lose_power();
     world_open();
+    STEP_UNTIL(bucket()->state.first_seq > KEYS);
     assert_in_range(peak_bytes, 0, LIMIT_BYTES);
     assert_int_equal(bucket()->state.messages, KEYS);
     assert_int_equal(bucket()->state.num_subjects, KEYS);
-    end();
+    world_done();
 }
 
-static void old_values_expire_within_the_memory(void **state) {
-    check_expiry_of_history(false);
-    check_expiry_of_history(true);
+static void old_values_are_removed_within_the_memory(void **state) {
+    for (Removal how = 0; how < REMOVALS; how++)
+        check_removal_of_old_values(how);
 }
 
 /* ---- reads and writes meanwhile ---- */
@@ -379,7 +391,7 @@ static void check_overdue_keys(bool has_own_ttl) {
     world_open();
     assert_int_equal(bucket()->state.last_seq, last_seq);
     assert_int_equal(last_of(FEW_KEYS), marker);
-    end();
+    world_done();
 }
 
 static void nobody_sees_a_key_whose_marker_waits(void **state) {
@@ -411,7 +423,7 @@ static void an_index_file_copies_only_the_ttls_of_its_new_messages(void **state)
         world_step(200);
         assert_int_equal(bucket()->state.messages, (ROUNDS - round) * ROUND_KEYS);
     }
-    end();
+    world_done();
 }
 
 int main(void) {
@@ -422,7 +434,7 @@ int main(void) {
         cmocka_unit_test(a_start_replays_one_entry_for_all_keys_within_its_memory),
         cmocka_unit_test(a_checkpoint_is_made_within_one_entry_for_all_keys),
         cmocka_unit_test(a_start_keeps_few_of_the_markers_of_a_checkpoint),
-        cmocka_unit_test(old_values_expire_within_the_memory),
+        cmocka_unit_test(old_values_are_removed_within_the_memory),
         cmocka_unit_test(nobody_sees_a_key_whose_marker_waits),
         cmocka_unit_test(an_index_file_copies_only_the_ttls_of_its_new_messages),
     };

@@ -6,6 +6,7 @@
 #include "jetstream/message/match_scan.h"
 #include "jetstream/message/stream_index.h"
 #include "jetstream/stream/stream_parts.h"
+#include "journal/store_memory.h"
 
 enum {
     LOSS_BITS_MAX = 12,
@@ -81,6 +82,8 @@ static SubjectId find_subject(PageDrop *drop, uint64_t seq, SubjectId stored, Pa
         return id;
     if (++subjects->base->purge_lookups == ORDERED_MAX)
         subject_order_end(subjects);
+    if (subject_is_of_base(id)) /* it may stay on the heap until the next index file */
+        journal_count_stored(drop->stream->js->journal, 1);
     id = subject_index_own(subjects, id);
     if (known)
         *known = id;

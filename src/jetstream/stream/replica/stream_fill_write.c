@@ -31,7 +31,7 @@ Status stream_fill_reset(Stream *stream) {
         stream_settle_places(stream);
     if (stream->leases)
         stream->js->leases->free(stream);
-    parts->keeps_leases = false;
+    parts->keeps_leases = parts->resumes_trim = false;
     purge_memo_free(parts->purge_memo);
     txn_state_free(stream);
     counters_on_removed_all(stream);
