@@ -40,7 +40,6 @@ struct GroupFreeze {
     uint64_t index;                    /* out: of the state */
     Buf state;                         /* out; to be freed by done */
     Status status;                     /* out: ERR_AGAIN: ask the group anew; ERR_CLOSED: it left */
-    uint64_t owed_bytes;               /* out: the size of a file that it has put off for room */
     void (*done)(GroupFreeze *freeze); /* on home; takes freeze */
 };
 
@@ -203,7 +202,6 @@ struct JournalGroup {
     bool wants_index_file; /* set by the group: its next freeze must write a file */
     bool needs_log; /* set by ops->load: place wants the records up to index_loaded, from wherever
                        they lie in the log */
-    uint64_t merge_bytes;    /* set by the group: its index files need so much room for a merge */
     struct Replica *replica; /* NULL: not replicated */
     /* Not 0: partly filled with the snapshot of that entry (fill.h). The group saves both. */
     uint64_t fill_index, fill_term;
