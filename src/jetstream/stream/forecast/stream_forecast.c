@@ -32,13 +32,8 @@ static uint64_t text_bytes(const SubjectLengths *seen, uint64_t count, uint64_t 
     return seen->bytes + (count - seen->count) * usual;
 }
 
-<<<<<<< HEAD
 /* Keys that will expire, and leave a marker that checkpoints hold. Further markers are derived, and
  * take the place of their keys in the index files. */
-=======
-/* The markers that checkpoints will hold however little room there is. Further ones are derived
- * (expiry/marker_store.h), and take the place of their keys in the index files. */
->>>>>>> f745837f (journal: forecast only the markers that checkpoints must hold)
 static uint64_t count_markers_to_come(const Stream *stream) {
     const uint64_t keys = stream->state.num_subjects;
 
@@ -46,12 +41,7 @@ static uint64_t count_markers_to_come(const Stream *stream) {
         return 0;
     const uint64_t expiring =
         stream->config->max_age_ns > 0 ? keys : least(keys, stream->parts->expiry.ttl_live);
-<<<<<<< HEAD
     return minus_or_zero(least(expiring, marker_saved_max(stream)), stream->parts->heap_count);
-=======
-    return minus_or_zero(least(expiring, journal_markers_per_entry(stream->js->journal)),
-                         stream->parts->heap_count);
->>>>>>> f745837f (journal: forecast only the markers that checkpoints must hold)
 }
 
 /* What each checkpoint repeats, whether or not the stream gets an index file. */
