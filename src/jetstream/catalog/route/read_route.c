@@ -46,12 +46,12 @@ uint32_t stream_read_server_near(const Stream *stream, uint32_t server) {
     return 0;
 }
 
-/* Until it has given its leader up, its answers would not say that they may be stale. A server that
- * has just started has yet to dial the voters. */
 bool stream_is_voting_replica(const Stream *stream) {
     return !stream_is_read_replica(stream);
 }
 
+/* Until it has given its leader up, its answers would not say that they may be stale. A server that
+ * has just started has yet to dial the voters. */
 bool stream_is_cut_off_read_replica(const Stream *stream) {
     if (!stream_is_read_replica(stream) || journal_leader(&stream->group) ||
         stream->js->is_starting)
