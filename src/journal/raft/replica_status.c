@@ -76,7 +76,7 @@ void replica_note_contact(Replica *replica, const ConsensusMessage *message) {
     note_heard(replica, message, now_ns);
     if (message->type == CONSENSUS_APPEND)
         note_commit(replica, message->commit, now_ns);
-    else if (message->type == CONSENSUS_HEARTBEAT) /* older releases send no hint */
+    else if (message->type == CONSENSUS_HEARTBEAT) /* A notice of a commit has no hint. */
         note_commit(replica, message->hint ? message->hint : message->commit, now_ns);
     else if (message->type == CONSENSUS_SNAPSHOT)
         note_commit(replica, message->index, now_ns);

@@ -255,9 +255,9 @@ static bool has_waited_enough(const PartWriter *writer) {
 static bool begin_in_place(PartWriter *writer, Slice grant) {
     ChunkPosition start = {0};
     Slice state;
-    if (!packed_read_u64(&grant, &start.count) || !packed_read_slice(&grant, &state))
+    if (!packed_read_u64(&grant, &start.count) || !packed_read_slice(&grant, &state) ||
+        !packed_read_u64(&grant, &start.last_seq))
         return false;
-    (void)packed_read_u64(&grant, &start.last_seq); /* release 0.2 sends none */
     Hasher *whole = upload_hasher_new(state);
     if (whole)
         begin_writing(writer, whole, start);

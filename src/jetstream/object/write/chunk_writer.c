@@ -207,7 +207,7 @@ static void on_answer(ObjectCall *call, ObjectResult result, const ObjectMessage
     if (result.status != OBJECT_OK)
         buf_append(&write->reason, result.reason);
     else
-        (void)packed_read_u64(&body, &write->end.last_seq); /* release 0.2 sends none */
+        (void)packed_read_u64(&body, &write->end.last_seq);
     pump(writer);
 }
 
