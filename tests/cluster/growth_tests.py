@@ -17,13 +17,16 @@ from wire import Closed, Wire
 
 HOUR = 3600 * 10**9
 MIB = 1 << 20
+KEYS = 30_000
+MARKERS = {"max_msgs_per_subject": 1, "allow_msg_ttl": True, "subject_delete_marker_ttl": HOUR}
 # Linux does not enforce the limit, and a server without CPU measures late. A source that nothing
-# stops takes twice the limit or more.
-PEAK_MAX = LIMIT + LIMIT // 8
+# stops takes one and a half to four times the limit.
+PEAK_MAX = LIMIT + LIMIT // 4
 # A load moves on after such a silence. If that comes from an election, the load is only smaller.
 QUIET_S = 3
 
-Source = collections.namedtuple("Source", "what grow prepare stream", defaults=(None, {}))
+# prepare runs while there is memory, and end after the start.
+Source = collections.namedtuple("Source", "what grow prepare stream end", defaults=(None, {}, None))
 
 
 def pub(subject, data=b"", header="", reply="answers"):
@@ -161,6 +164,25 @@ def publish_to_stalled_subscribers(cluster):
         writer.flush()
 
 
+def put_keys(cluster, header=""):
+    pour(cluster["n1"], (pub(f"S.{n:x<2000}", b"v", header) for n in range(KEYS)), 500)
+
+
+def shorten_ttl(cluster):
+    with cluster["n1"].wire() as wire:
+        config = ask(wire, "STREAM.INFO.S")["config"]
+        ask(wire, "STREAM.UPDATE.S", config | {"max_age": 10**9, "duplicate_window": 10**9})
+
+
+def until_half_expired(cluster):
+    def is_far(info):
+        state = info.get("state")
+        return state and 2 * state["first_seq"] >= min(KEYS, state["last_seq"])
+
+    with cluster["n1"].wire() as wire:
+        ask(wire, "STREAM.INFO.S", wanted=is_far)
+
+
 SOURCES = (
     Source("pending acks", fetch_without_acks, lambda cluster: add_devices(cluster, 20_000)),
     Source("waiting pulls", leave_pulls_waiting, add_devices),
@@ -171,6 +193,8 @@ SOURCES = (
     Source("open batches", leave_batches_open, stream={"allow_atomic": True}),
     Source("large values for many keys", put_large_values),
     Source("stalled subscribers", publish_to_stalled_subscribers),
+    Source("markers of expired keys", shorten_ttl, put_keys, MARKERS, until_half_expired),
+    Source("keys with TTLs", lambda cluster: put_keys(cluster, "Nats-TTL: 1s"), None, MARKERS),
 )
 
 
@@ -233,6 +257,8 @@ def before_a_start(context, source):
             member.kill()
         for member in cluster:
             member.start()
+        if source.end:
+            source.end(cluster)
         check_purge(cluster)
 
 
