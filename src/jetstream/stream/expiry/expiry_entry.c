@@ -49,6 +49,13 @@ static bool awaits_checkpoint(const Stream *stream) {
            clock_mono_ns() - expiry->checkpoint_ns < (uint64_t)CHECKPOINT_WAIT_MS * NS_PER_MS;
 }
 
+/* A follower tells its window only in replies, and an idle stream gets none. So after a pause an
+ * entry goes as the first publish would, and the replies to it bring the present windows. */
+static uint64_t window_bytes(const Stream *stream) {
+    const int64_t idle_ns = jetstream_now_ns(stream->js) - stream->applied_ns;
+    return idle_ns >= 0 && idle_ns < (int64_t)CHECKPOINT_WAIT_MS * NS_PER_MS ? WINDOW_BYTES : 0;
+}
+
 /* A full server goes on, since expiry may be what frees it. */
 bool expiry_is_delayed(const Stream *stream) {
     const Journal *journal = stream->js->journal;
@@ -58,7 +65,7 @@ bool expiry_is_delayed(const Stream *stream) {
     return journal_awaits_memory(journal) ||
            (stream->parts->expiry.is_cut_short &&
             (awaits_checkpoint(stream) ||
-             journal_delays_messages(journal, &stream->group, WINDOW_BYTES)));
+             journal_delays_messages(journal, &stream->group, window_bytes(stream))));
 }
 
 /* A leader goes by its own memory and that of a majority, so a follower minds its own. */
