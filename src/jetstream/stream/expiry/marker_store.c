@@ -30,7 +30,7 @@ static uint64_t room_bytes(Stream *stream) {
 }
 
 /* Recovery does not know the cluster's level yet. */
-uint64_t marker_saved_max(const Stream *stream) {
+static uint64_t marker_saved_max(const Stream *stream) {
     return stream->js->api && jetstream_has_level(stream->js, CAPACITY_LEVEL)
                ? journal_saved_markers_max(stream->js->journal)
                : UINT64_MAX;

@@ -4,9 +4,6 @@
 
 #include "jetstream/message/derived_markers.h"
 
-/* Checkpoints hold no more markers of the stream than this, and fewer if memory or room is short.
- */
-uint64_t marker_saved_max(const Stream *stream);
 /* The subject's last message has expired. Consumers are told if is_live. */
 void marker_store(Stream *stream, Slice subject, int64_t now_ns, bool is_live);
 /* For a message that a checkpoint holds with its bytes, in the order of sequences. Returns the

@@ -32,8 +32,8 @@ static uint64_t text_bytes(const SubjectLengths *seen, uint64_t count, uint64_t 
     return seen->bytes + (count - seen->count) * usual;
 }
 
-/* Keys that will expire, and leave a marker that checkpoints hold. Further markers are derived, and
- * take the place of their keys in the index files. */
+/* Keys that will expire, and leave a marker that checkpoints hold however short the room is.
+ * Further markers are then derived, and take the place of their keys in the index files. */
 static uint64_t count_markers_to_come(const Stream *stream) {
     const uint64_t keys = stream->state.num_subjects;
 
@@ -41,7 +41,8 @@ static uint64_t count_markers_to_come(const Stream *stream) {
         return 0;
     const uint64_t expiring =
         stream->config->max_age_ns > 0 ? keys : least(keys, stream->parts->expiry.ttl_live);
-    return minus_or_zero(least(expiring, marker_saved_max(stream)), stream->parts->heap_count);
+    const uint64_t saved = journal_markers_per_entry(stream->js->journal);
+    return minus_or_zero(least(expiring, saved), stream->parts->heap_count);
 }
 
 /* What each checkpoint repeats, whether or not the stream gets an index file. */
