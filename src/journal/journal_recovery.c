@@ -1,4 +1,46 @@
-/* Recovery: loads the newest checkpoint into the groups, then replays the log from its floor. */
+/* Recovery brings each group (a stream with its consumers, or the catalog) back to the state that
+ * its durable entries give. All groups share one log, and each numbers its own entries with an
+ * index. One attempt, journal_store_recover, has three passes:
+ *
+ * 1. load_checkpoint gives each group its saved state, and the index of the last entry in it. The
+ *    checkpoint's floor is the position in the log before which those states hold every entry.
+ * 2. on_record sees the log from that floor on, in order. It applies each entry above a group's
+ *    saved index with the functions that serve clients. Entries of a replica are only listed, since
+ *    Raft says later which of them are committed (raft/replica_start.c).
+ * 3. settle_losses and replicas_check decide for each group what the damage means.
+ *
+ * No group can take an entry back. So an attempt that finds itself wrong returns ERR_AGAIN, and the
+ * caller frees everything and begins again. JournalRecovery carries over what was learnt.
+ *
+ * A lost entry changes how later ones are decided, such as a publish that expects a sequence. A
+ * group without another voter therefore logs notes with the outcomes of its entries (outcomes.h).
+ * After it meets damage, a first attempt only collects those notes, and the next one applies the
+ * entries.
+ *
+ * A damaged record is never applied. If its header is readable, it may still tell whose entry is
+ * lost. To believe such a header is a guess, since it has no checksum of its own.
+ *
+ *   Damage                                      Outcome
+ *   The checkpoint is corrupt, or a file with   It is set aside. The next attempt uses the older
+ *     a stream's index that it needs is lost.     checkpoint, or the log if that is complete.
+ *   No checkpoint is whole, and the log lacks   A single server keeps all segments and takes its
+ *     its beginning.                              streams offline. A cluster's member sets its
+ *                                                 store aside, and joins with an empty one.
+ *   The checkpoint covers the damaged record.   The state needs nothing of it. A message in it is
+ *                                                 found to be corrupt when it is read.
+ *   Its header names the next entry of a group  The guess is believed, and the group is told that
+ *     without another voter.                      this entry is lost (GroupOps.lost).
+ *   An intact record contradicts that guess     The next attempt does not believe that header.
+ *     (refute_guess, settle_contests).
+ *   The damaged bytes name no such entry.       The next gap in each group's indexes counts as
+ *                                                 lost, as far as those bytes could have held so
+ *                                                 many records.
+ *   Anything from the floor on is damaged, and  It may have been a vote. The replica neither votes
+ *     a replica has other voters.                 nor leads until the others repair it.
+ *   An intact record has an unknown type.       A newer release wrote it, and the start fails.
+ *
+ * A stream that is told of a lost entry keeps that entry's sequences as damaged messages. If the
+ * notes do not tell its sequences or the later outcomes, the stream goes offline (offline.h). */
 #include <string.h>
 
 #include "base/log.h"
@@ -133,6 +175,7 @@ static void note_damage(Replay *replay, bool is_after_floor) {
 }
 
 static void report_lost(Replay *replay, JournalGroup *group, const Record *record, LogPosition at) {
+    ASSERT(record->index > group->index_last); /* no entry is taken back */
     if (has_sequences(group, record) && must_read_ahead(replay))
         return;
     group->index_last = group->index_applied = group->index_read = record->index;
@@ -252,6 +295,7 @@ static void on_damage(Replay *replay, const Record *record, LogPosition at, uint
 /* Reports the entries that are missing before record as lost, if there was damage since the group's
  * last record. Without damage, the log refused them when the disk was full. */
 static void report_gap_lost(Replay *replay, JournalGroup *group, const Record *record) {
+    ASSERT(record->index > group->index_last);
     uint64_t count = record->index - group->index_last - 1;
     /* The entries of a replica, or of a log without its beginning, do not begin at 1. */
     const bool has_start = group->index_last || (!record->term && replay->store->is_past_damage);
@@ -653,6 +697,7 @@ bool journal_store_needs_repair(const JournalStore *store) {
 }
 
 Status journal_store_recover(JournalStore *store, JournalRecovery *recovery) {
+    ASSERT(!store->is_started);
     Replay replay = {.store = store, .recovery = recovery};
     uint8_t store_id[STORE_ID_BYTES];
     memcpy(store_id, log_store_id(store->log), sizeof store_id);
@@ -687,6 +732,9 @@ Status journal_store_recover(JournalStore *store, JournalRecovery *recovery) {
         replicas_check(&store->journals[i], replay.has_damage);
         end_placing(&store->journals[i]);
     }
+    /* States that rest on a wrong guess, or that lack the entries behind damage, never serve. */
+    ASSERT(status != OK || !replay.is_misled);
+    ASSERT(status != OK || !store->report->is_first_pass);
     end_outcomes(&replay, status);
     store_memory_end_checkpoint(store->memory, replay.state_bytes);
     if (status == OK)
