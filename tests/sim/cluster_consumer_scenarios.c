@@ -185,7 +185,8 @@ static void leader_is_paused_in_a_step_down(void) {
     must(put_consumer("D", EXPLICIT), "a consumer");
     watch_until_settled(SETTLE_MS);
     (void)client_step_down(a, book);
-    for (const Stream *led = server_stream(a, book->name); led->group.replica->takes; world_step(1))
+    for (const Stream *led = server_stream(a, book->name); led->group.replica->accepts_proposals;
+         world_step(1))
         if (handoff_state(led) == HANDOFF_SEALED)
             world.servers[b].is_paused = world.servers[c].is_paused = true;
     for (unsigned lane = 0; lane < CLUSTER_LANES; lane++) { /* the call to stand is lost */

@@ -164,8 +164,9 @@ uint64_t mutant_replica_apply(Replica *replica, uint64_t max) {
     bool leads_stream = group->id != 0 && replica->is_leading;
     if (cluster_mutation == NO_CATALOG_COMMIT_NOTE)
         replica->notes_commits = false;
-    if (cluster_mutation == LEAD_BEFORE_FIRST_ENTRY && leads_stream && !replica->leads) {
-        replica->leads = true;
+    if (cluster_mutation == LEAD_BEFORE_FIRST_ENTRY && leads_stream &&
+        !replica->has_announced_lead) {
+        replica->has_announced_lead = true;
         group->ops->lead(group, true);
     }
     if (cluster_mutation == APPLY_WITHOUT_COMMIT && leads_stream &&

@@ -155,7 +155,7 @@ static void watch_replica(unsigned n, const Replica *replica) {
     }
     if (replica->is_leading)
         agree(LEADER_OF_TERM, group->id, 0, replica->term, replica->id);
-    if (replica->leads && replica->term != last->led_term) {
+    if (replica->has_announced_lead && replica->term != last->led_term) {
         last->led_term = replica->term;
         seed_tell("    n%u leads group %u in term %" PRIu64 "\n", n, group->id, replica->term);
         if (stream && ledger_book_of(stream) && replica->term > seen->newest_term)

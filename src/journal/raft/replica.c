@@ -96,7 +96,7 @@ void replica_release_id(const Replica *replica) {
 void replica_leave(JournalGroup *group) {
     Replica *replica = group->replica;
     Journal *journal = replica->journal;
-    replica->takes = false;
+    replica->accepts_proposals = false;
     if (replica->is_leading)
         replica_wake_followers(replica);
     replica_end_late_notes(replica, ERR_CLOSED);
@@ -321,7 +321,7 @@ void journal_resign(JournalGroup *group) {
 }
 
 bool journal_is_transferring(const JournalGroup *group) {
-    return group->replica && group->replica->is_leading && !group->replica->takes;
+    return group->replica && group->replica->is_leading && !group->replica->accepts_proposals;
 }
 
 void journal_confirm(Journal *journal, JournalGroup *group, JournalRead *read) {

@@ -62,9 +62,9 @@ static void apply_first(Replica *replica, const Record *record) {
         replica->has_new_reads = true;
         replica_schedule(replica);
     }
-    if (!replica->is_leading || replica->leads || record->term != replica->term)
+    if (!replica->is_leading || replica->has_announced_lead || record->term != replica->term)
         return;
-    replica->leads = true;
+    replica->has_announced_lead = true;
     if (replica->group->ops->lead)
         replica->group->ops->lead(replica->group, true);
 }
@@ -144,6 +144,9 @@ static bool apply_next(Replica *replica, Held *held) {
     JournalGroup *group = replica->group;
     uint64_t index = group->index_applied + 1;
     Record record;
+    ASSERT(index > replica->index_saved);
+    ASSERT(index <= replica->committed);
+    ASSERT(index <= replica_tail_last(&replica->tail));
     if (replica_entry_of(replica, index)->is_lost) {
         replica_apply_lost(replica);
         return true;

@@ -10,8 +10,8 @@
 
 static void lose_lead(Replica *replica) {
     JournalGroup *group = replica->group;
-    bool has_led = replica->leads;
-    replica->leads = replica->takes = false;
+    bool has_led = replica->has_announced_lead;
+    replica->has_announced_lead = replica->accepts_proposals = false;
     replica_pace_end(replica);
     replica_wake_followers(replica);
     if (has_led && group->ops->lead)
@@ -36,7 +36,7 @@ void replica_look(Replica *replica) {
     }
     bool is_news = replica->leader != view.leader;
     replica->is_leading = is_leading;
-    replica->takes = view.takes;
+    replica->accepts_proposals = view.takes;
     replica->needs_followers = is_leading && !view.has_one_voter;
     replica->term = view.term;
     replica->leader = view.leader;

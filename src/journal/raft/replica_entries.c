@@ -174,6 +174,7 @@ static Proposal *keep_context(Journal *journal, const ProposalContext *context) 
 }
 
 void replica_append(Replica *replica, const Record *draft, const ProposalContext *context) {
+    ASSERT(replica_takes(replica));
     replica->group->in_flight++;
     replica_write_entry(replica, &(ConsensusEntry){.term = replica->term}, draft,
                         keep_context(replica->journal, context));
@@ -337,6 +338,7 @@ void replica_on_written(JournalGroup *group, const Record *record, LogPosition p
         group->ops->refused(group, record, context, why);
         return;
     }
+    ASSERT(replica->returned < replica->written);
     replica->returned++;
     if (replica->created_at == CREATION_NOT_DURABLE && why == OK)
         replica->created_at = place;

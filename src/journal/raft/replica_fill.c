@@ -36,7 +36,7 @@ static void dispatch(Replica *replica, const ConsensusMessage *message, const Re
         witness_on_message(replica, message);
         break;
     case MESSAGE_FORGET:
-        if (replica->leads && group->ops->forget_expired)
+        if (replica->has_announced_lead && group->ops->forget_expired)
             group->ops->forget_expired(group);
         break;
     default: /* of a later release */

@@ -90,7 +90,7 @@ static void reject(Replica *replica, uint64_t to, uint64_t request) {
                                       .request = request,
                                       .is_rejected = true,
                                       .hint = replica->leader,
-                                      .term = replica->leads ? replica->term : 0,
+                                      .term = replica->has_announced_lead ? replica->term : 0,
                                       .commit = replica->group->index_last};
     replica_send_aside(replica, MESSAGE_FILL_CHUNK, message, NULL);
 }
@@ -228,7 +228,7 @@ static FillSender *sender_new(Replica *replica, const ConsensusMessage *ask) {
 /* A leader that has restarted does not know what is committed, and cannot find out if it needs this
  * follower for its quorum. Its engine opens anew with the commit that the follower knows of. */
 static void take_commit(Replica *replica, const ConsensusMessage *ask) {
-    if (replica->leads || ask->index <= replica->committed ||
+    if (replica->has_announced_lead || ask->index <= replica->committed ||
         !replica_has_entry(replica, ask->index, ask->index_term))
         return;
     replica_write_note(replica, &(ReplicaNote){.kind = REPLICA_NOTE_VOTE,

@@ -1,5 +1,23 @@
-/* Replica: this server's member of a replicated group. What replica*.c, journal.c and
- * journal_recovery.c share.
+/* Replica: this server's member of a replicated group. The files below share this header with
+ * journal.c and journal_recovery.c.
+ *
+ * The consensus engine decides who leads and what is committed, and holds no entries. The replica
+ * writes them to the store's log, sends them, and gives the committed ones to its group. An entry
+ * goes through these stages, and each stage has its highest index:
+ *
+ *   appended   group->index_last     It is in the tail, the list of entries that can still be
+ *                                    sent, and on its way to the log. A leader then proposes it.
+ *   committed  committed             A majority has it on disk. This replica counts for that
+ *                                    once its log has returned the entry, and need not be in it.
+ *   applied    group->index_applied  The group has it, and its client gets the answer.
+ *   saved      index_saved           A checkpoint has taken the group's state with it. The tail
+ *                                    forgets it once the log may recycle its segment.
+ *
+ *   first of the tail - 1 <= saved <= applied <= committed <= appended
+ *
+ * A new leader can replace entries above `applied` (replica_cut). A snapshot replaces the whole
+ * tail, and sets all these indexes to its own. A start begins with the saved index, and learns the
+ * commit from the engine.
  *
  * replica.c          its life, and the calls of replica.h
  * replica_engine.c   what the consensus engine asks and says, and when it runs
@@ -148,43 +166,50 @@ typedef struct ReplicaTie {
     bool is_yielding; /* until its next round of pre-votes */
 } ReplicaTie;
 
+/* The fields are grouped by the file that has their logic. A start (replica_start.c) and a snapshot
+ * (replica_state.c) set most of them anew. */
 typedef struct Replica {
+    /* replica.c */
     JournalGroup *group;
     Journal *journal;
-    Link link;    /* in Journal.replicas */
-    Link due;     /* in Journal.due: it has work in this turn */
-    Link writing; /* in Journal.writing: it has entries in the open batch */
+    Link link; /* in Journal.replicas */
+    Link due;  /* in Journal.due: it has work in this turn */
     uint64_t id;
-    LogPosition created_at; /* records of the group before it are an earlier replica's */
-    ReplicaState state;     /* replica_set_state */
-    bool is_forced;         /* the engine opens when what journal_force_members wrote is durable */
-    CatchUp catch_up;
-    PreVotes prevotes;
-    ReplicaTie tie;
-    ReplicaQuiet quiet;
-    ReplicaSlowDisk slow_disk;
-    struct {
-        uint64_t term, index;
-    } notice; /* the last commit that a leader announced ahead of this replica */
+    bool is_gone;       /* The group has left: neither it nor the replica may be used. */
+    bool notes_commits; /* Commits are noted before they are applied, for the next start. */
+    /* These hold the message that is being received. */
+    VEC(Slice) received;
+    VEC(ConsensusEntry) received_entries;
+    uint64_t received_first;
 
-    Consensus *engine;    /* NULL: not open; see replica_is_damaged */
-    bool is_gone;         /* the group has left: neither it nor the replica may be used */
-    bool is_leading;      /* as the engine has said last */
-    bool takes;           /* what is appended now can be proposed */
-    bool leads;           /* ops->lead was told so */
-    bool needs_followers; /* it is leading, and is no majority by itself */
+    /* replica_engine.c */
+    Consensus *engine;       /* NULL: not open; see replica_is_damaged */
+    bool is_leading;         /* The engine has said so last. */
+    bool accepts_proposals;  /* The engine would accept a proposal now. */
+    bool has_announced_lead; /* The replica has told its group that it leads. */
+    bool needs_followers;    /* It is leading, and is no majority by itself. */
     uint64_t leader, term;
-    ReplicaContact contact;
-    uint64_t readers_until_ns; /* journal_note_reader */
-    uint64_t full_since_ns;    /* a full disk has made it drop messages since then; or 0 */
-    uint64_t expired_bytes;    /* journal_report_expired, since the last append */
-    uint64_t proposed;         /* written, and not yet told to the engine */
+    uint64_t committed;
+    ReplicaFacts noted; /* The last note that was written has these. */
+    VEC(PendingSync) syncs;
+    MemberList given; /* of the snapshot that the engine was told of */
+    List reads;       /* JournalRead */
+    uint64_t request;
+    bool has_new_reads;
+    bool is_asking;  /* The heartbeats of this pump are only for reads. */
+    bool has_asked;  /* It has asked for reads since the last tick. */
+    uint64_t probed; /* a bit for each server that has got an empty append since then */
+    unsigned read_ticks, kept_ticks, stand_ticks;
+    uint64_t kept_last; /* Entries up to it are waiting for long at the next look. */
 
+    /* replica_entries.c */
+    Link writing; /* in Journal.writing: it has entries in the open batch */
     ReplicaTail tail;
     VEC(EntryPlace) places;    /* of the tail's entries */
     VEC(ReplicaEntry) entries; /* from index `entries_from` on; those above index_applied count */
     uint64_t entries_from;
-    uint64_t log_last; /* no entry above it lies in the log, unless it is void */
+    uint64_t proposed; /* So many entries are written, and not yet told to the engine. */
+    uint64_t log_last; /* No entry above it lies in the log, unless it is void. */
     /* For each "void" note in flight, how many truncations it covers; and how many have no note
      * yet. */
     VEC(uint32_t) voids;
@@ -192,72 +217,91 @@ typedef struct Replica {
     struct {
         uint64_t first, count, term;
         LogPosition place, last;
-    } run; /* durable entries that the tail does not know of yet */
-
-    bool is_noted;               /* a start finds that there is a replica */
-    ReplicaFacts noted, durable; /* the last note written; the last that is durable */
-    uint64_t written, returned;  /* records handed to the log; of these, back from it */
-    VEC(PendingSync) syncs;
-    bool has_failed; /* the log refused some */
-
-    uint64_t committed; /* may be applied */
-    uint64_t recovered; /* the last entry that the start found in the log */
-    bool notes_commits; /* they are noted first: a start must know what was applied */
-    struct {
-        uint64_t max;        /* before the start, it had applied no later entry */
-        uint64_t noted_last; /* the last entry when the commit was noted; 0: no note follows it */
-        bool is_stopping;
-    } shown;          /* replica_shown.c */
-    bool is_in_steps; /* the next entry is applied in part (journal_apply_again) */
-    Task step;
+    } run;                      /* durable entries that the tail does not know of yet */
+    uint64_t written, returned; /* records handed to the log; of these, back from it */
+    bool has_failed;            /* The log has refused some. */
+    bool is_noted;              /* A start finds that there is a replica. */
+    LogPosition created_at;     /* Records of the group before it are an earlier replica's. */
+    ReplicaFacts durable;       /* The last note that is durable has these. */
     VEC(LateNote) late_notes;
-    uint64_t index_saved;         /* of the state that a checkpoint took last */
-    uint64_t applied_term;        /* of index_applied */
-    MemberList members;           /* as of index_saved, */
-    VEC(ConsensusChange) changes; /* and what was applied since */
 
-    VEC(OldEntry) old; /* a start: up to its state, from index old_from on, without gaps */
-    uint64_t old_from;
+    /* replica_apply.c */
+    uint64_t applied_term; /* of index_applied */
+    bool is_in_steps;      /* The next entry is applied in part (journal_apply_again). */
+    Task step;
+    ReplicaFetch *fetch;          /* of what is to be applied; NULL: none */
+    uint64_t unreadable;          /* A retired replica applies no entry from this one on; or 0. */
+    VEC(ConsensusChange) changes; /* of the members, applied since index_saved */
+
+    /* replica_start.c */
+    uint64_t index_saved; /* of the state that a checkpoint took last */
+    MemberList members;   /* as of index_saved */
+    uint64_t recovered;   /* the last entry that the start found in the log */
     int64_t recovered_ns; /* of the last publish that the start has found in the log */
-    uint64_t first_lost;  /* a start: no entry before this one is lost; 0: none is */
-    uint64_t unreadable;  /* a retired replica applies no entry from this one on; or 0 */
+    VEC(OldEntry) old;    /* a start: up to its state, from index old_from on, without gaps */
+    uint64_t old_from;
 
-    ReplicaFills fills;
+    /* replica_restart.c */
+    ReplicaState state; /* replica_set_state */
+    CatchUp catch_up;
+    PreVotes prevotes;
+
+    /* replica_state.c */
     Buf fill;                /* a snapshot that was received; ptr NULL: none */
-    bool is_filled;          /* the state that it stands on may not be durable yet */
+    bool is_filled;          /* The state that it stands on may not be durable yet. */
     unsigned states_pending; /* snapshots that have replaced the tail and are not durable */
     uint64_t state_index;    /* of the last one that was written: older notes do not stand for it */
-    MemberList given;        /* of the snapshot that the engine was told of */
     VEC(Filling) filling;
-    struct ReplicaHold *hold;          /* NULL: no append waits for the disk */
-    VEC(struct PacedFollower *) paced; /* replica_pace.c */
 
-    /* The message that is being received. */
-    VEC(Slice) received;
-    VEC(ConsensusEntry) received_entries;
-    uint64_t received_first;
-
-    ReplicaFetch *fetch; /* of what is to be applied; NULL: none */
+    /* replica_send.c */
     ReplicaFetch *send_fetch;
-    uint64_t send_index; /* it is being read */
+    uint64_t send_index; /* This entry is being read. */
     bool is_send_fetched;
     Status send_status;
-    /* The tail is appended again, as it holds the floor back. */
+
+    /* replica_reappend.c appends the tail again when it holds the log's floor back. */
     uint64_t reappend_next; /* the next entry to be written; 0: none */
     struct {
         uint64_t first; /* of `places` */
         VEC(LogPosition) places;
     } reappended; /* copies that are durable */
     ReplicaFetch *reappend_fetch;
-    List reads; /* JournalRead */
-    uint64_t request;
-    bool has_new_reads, is_tick_due;
-    bool is_asking;  /* the heartbeats of this pump are only for reads */
-    bool has_asked;  /* for reads, since the last tick */
-    uint64_t probed; /* a bit for each server that has got an empty append since then */
-    unsigned read_ticks, kept_ticks, stand_ticks;
+
+    /* replica_ticks.c */
+    bool is_tick_due;
     uint64_t missed_ticks; /* in the queue of a start; the next tick makes up for them */
-    uint64_t kept_last;    /* entries up to it are waiting for long at the next look */
+
+    /* replica_room.c */
+    uint64_t full_since_ns; /* A full disk has made it drop messages since then; or 0. */
+    uint64_t expired_bytes; /* journal_report_expired, since the last append */
+
+    /* replica_shown.c */
+    struct {
+        uint64_t max;        /* Before the start, it had applied no later entry. */
+        uint64_t noted_last; /* the last entry when the commit was noted; 0: no note follows it */
+        bool is_stopping;
+    } shown;
+
+    /* replica_notice.c */
+    struct {
+        uint64_t term, index;
+    } notice; /* the last commit that a leader announced ahead of this replica */
+
+    /* replica_renew.c */
+    bool is_forced; /* The engine opens when what journal_force_members wrote is durable. */
+
+    /* replica_lost.c */
+    uint64_t first_lost; /* At a start, no entry before this one is lost; 0: none is. */
+
+    /* Each of these has a file of its own. */
+    ReplicaFills fills;                /* replica_fill.h */
+    ReplicaContact contact;            /* replica_status.c */
+    ReplicaQuiet quiet;                /* replica_quiet.h */
+    ReplicaSlowDisk slow_disk;         /* replica_slow_disk.c */
+    ReplicaTie tie;                    /* replica_tie.c */
+    uint64_t readers_until_ns;         /* replica_urgency.c */
+    struct ReplicaHold *hold;          /* replica_hold.h; NULL: no append waits for the disk */
+    VEC(struct PacedFollower *) paced; /* replica_pace.c */
 } Replica;
 
 static inline bool replica_is_restarting(const Replica *replica) {
@@ -335,7 +379,7 @@ void replica_append(Replica *replica, const Record *draft, const ProposalContext
 /* The leader appends an entry that does nothing. Returns its index. */
 uint64_t replica_append_barrier(Replica *replica);
 static inline bool replica_takes(const Replica *replica) {
-    return replica->takes && replica->leads && !replica->has_failed;
+    return replica->accepts_proposals && replica->has_announced_lead && !replica->has_failed;
 }
 void replica_write_note(Replica *replica, const ReplicaNote *note);
 /* Writes a note that the log's entries behind the tail are void. */

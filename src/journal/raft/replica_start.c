@@ -232,6 +232,8 @@ static uint64_t saved_commit(const Replica *replica, uint64_t index) {
 
 void replica_save(Replica *replica, uint64_t index, Buf *out) {
     MemberList members = {0};
+    ASSERT(index <= replica->group->index_applied);
+    ASSERT(index >= replica->tail.before);
     replica_members_at(replica, index, &members);
     vec_done(&replica->members);
     replica->members = members;

@@ -93,7 +93,7 @@ static bool keeps_up(const Replica *replica) {
     const ReplicaContact *contact = &replica->contact;
 
     if (replica->is_leading)
-        return replica->leads;
+        return replica->has_announced_lead;
     if (!replica->leader || replica->has_failed || replica->group->fill_index != 0)
         return false;
     return replica->group->index_applied >= contact->commit ||
