@@ -573,6 +573,7 @@ static void deliver_durable(Journal *journal, uint64_t *upto) {
         JournalBatch *batch = CONTAINER_OF(journal->in_flight.next, JournalBatch, link);
         uint64_t left = deliver_entries(batch, OK, *upto - journal->entries_delivered);
         journal->entries_delivered = *upto - left;
+        ASSERT(journal->entries_delivered <= journal->entries_durable);
         *upto -= left < journal->work ? left : journal->work;
         if (batch->record_at >= batch->log.len)
             finish(batch);

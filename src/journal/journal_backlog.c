@@ -38,6 +38,7 @@ void journal_count_work(Journal *journal, uint64_t entries) {
 /* True: it is to be applied again. The group may leave meanwhile, then it is false. */
 static bool apply(Journal *journal, JournalGroup *group, const DurableEntry *entry) {
     uint64_t applied_before = group->index_applied;
+    ASSERT(group->in_flight > 0);
     journal->again = NULL;
     group->in_flight--;
     group->index_applied = entry->record->index;

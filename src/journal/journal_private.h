@@ -1,4 +1,27 @@
-/* What the files of journal/ share. */
+/* The files of journal/ share this header. Each worker has one Journal, which takes the entries of
+ * that worker's groups to the store's one log, and applies them when they are durable. A
+ * turn is one round of a worker's event loop.
+ *
+ * An entry's way begins with journal_append. It can wait in each of these queues:
+ *
+ *   Queue                   It waits                                  Until
+ *   GroupPause.waiting      without an index, behind a pause, a       that ends (journal_pause.c)
+ *                           lock or a reserved slot of its group
+ *   Journal.open            encoded, with its index, in a batch       the turn ends, or the batch
+ *                                                                     is full
+ *   Journal.in_flight       with the log's thread                     the batch is synced
+ *   Journal.in_flight       durable, at the front of that list        a turn has the budget for it
+ *   JournalGroup.backlog    behind an entry of its group that takes   that one is applied
+ *                           several turns, or needs the disk          (journal_backlog.c)
+ *
+ * Then GroupOps.apply gets it. A replicated group has no backlog: its durable entries wait in the
+ * replica for their commit (raft/replica_private.h). Entries of a stream that is only in memory,
+ * and those that are refused at once, skip the log. They wait in Journal.ready for the turn's end.
+ *
+ * Each appended entry is either applied or refused, exactly once, and never inside journal_append.
+ * JournalGroup.in_flight counts those that are neither. A group's entries are applied in the order
+ * of their indexes. Later entries build on earlier ones, so when the log refuses a batch, all
+ * later batches of that worker are refused before any group may append again. */
 #pragma once
 
 #include "base/map.h"

@@ -233,6 +233,7 @@ static void apply_delete(const Applied *applied) {
 
 void catalog_apply_entry(Catalog *catalog, const Record *record, const ProposalContext *context) {
     Applied applied = {catalog, record, proposal_end(catalog, context ? context->pointer : NULL)};
+    ASSERT(catalog->is_started || !applied.call);
 
     if (record->type == RECORD_STREAM_PUT || record->type == RECORD_ASSIGNMENT)
         apply_put(&applied);

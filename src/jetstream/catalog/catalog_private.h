@@ -1,5 +1,25 @@
-/* What the files of this folder share: assets, proposals, and the catalog's broadcasts to the
- * workers. */
+/* The files of the catalog share this header. The catalog knows which streams exist, with an Asset
+ * for each. It is group 0 and lives on worker 0. In a cluster each member has a replica of it, and
+ * its leader is the meta leader.
+ *
+ * A request that creates, changes or deletes a stream goes this way:
+ *
+ * 1. catalog_route forwards the call to the meta leader. Without one, the call waits in
+ *    Catalog.held.
+ * 2. If an entry for the same stream is in flight, the call waits in Catalog.deferred, so that a
+ *    client sees its own changes.
+ * 3. The endpoint checks the call against the assets and the limits, and chooses the servers. It
+ *    appends an entry, with a Proposal that keeps the call and counts against the limits meanwhile.
+ * 4. Each member applies the entry (catalog_apply.c). Only this decides, and only from the assets,
+ *    so all members and each start agree. Step 3 misses what other entries in flight will change:
+ *    of two streams with the same subjects, the second is refused here, by the meta leader.
+ * 5. Each member tells its workers. The stream's home makes, changes or deletes its replica, and
+ *    the stream's leader answers the client.
+ *
+ * Only entries change the assets. All else that catalogs send each other is a CatalogMessageType.
+ * Such a message is never stored and can be lost, so its sender repeats it or gives up after a
+ * time. A release ignores the types that it does not know. Each type names the file with its body.
+ */
 #pragma once
 
 #include "base/list.h"

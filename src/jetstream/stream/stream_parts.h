@@ -1,4 +1,25 @@
-/* StreamParts: what the files of stream/ keep of a stream. Private to them. */
+/* StreamParts is what the files of this folder keep of a stream, and is private to them.
+ *
+ * A publish arrives at stream_on_publish on the leader. It is checked and becomes a draft, a record
+ * without an index, which stream_submit appends to the journal. Those checks are only early
+ * refusals. The stream decides when it applies the entry, since only then does it know all earlier
+ * ones: it checks duplicates, expected sequences and limits, stores the message, offers it to
+ * consumers, and acknowledges. Each replica and each start decides in the same way.
+ *
+ * On that way a publish can wait in these queues, in this order:
+ *
+ *   Intake.handoff        during a step-down, until it is known which leader stores it (handoff.h)
+ *   Intake.queue          for room on the volume, for memory, for its turn at the disk, or for a
+ *                         later turn's budget (publish_queue.h)
+ *   StreamParts.batches   as a part of an atomic batch, until its last message has come
+ *   StreamParts.race      if it expects a sequence that an update in flight will change. It gets no
+ *                         entry, and is refused when that update is applied (update_race.h)
+ *   the journal           as an entry, until it is durable or committed (journal/journal_private.h)
+ *   the stream's jobs     behind an entry that takes several turns to apply (stream_job.h)
+ *
+ * Intake.bytes counts a message from stream_note_flight to stream_note_completed. With too much in
+ * flight, or with publishes in Intake.queue, the stream is congested and its publishers are read no
+ * further. */
 #pragma once
 
 #include "base/vec.h"
