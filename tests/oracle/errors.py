@@ -1,8 +1,7 @@
-"""Which error of the API which scenario reaches; errors.md shows it. A code that none reaches needs a reason here."""
+"""Which error of the API which scenario reaches. A code that none reaches needs a reason here."""
 import glob, os, re
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-TABLE = os.path.join(HERE, "errors.md")
 [ROWS] = glob.glob(os.path.join(HERE, "..", "..", "src", "**", "api_error.def"), recursive=True)
 
 CLUSTER = "only clusters say it"
@@ -35,13 +34,3 @@ def check(reached):
     """What is wrong with the table, given {code: [scenario]} of those that passed."""
     wrong = [f"{code} {name} is reached by no scenario and has no reason" for name, code, _ in rows() if code not in reached and code not in WITHOUT]
     return wrong + [f"{code} has a reason and is reached by {reached[code][0]}" for code in WITHOUT if code in reached]
-
-
-def write(reached):
-    with open(TABLE, "w") as file:
-        file.write("# Errors of the API and where the oracle sees them\n\nMade by `oracle.py --errors`; the reasons are those of `errors.py`.\nA run of all scenarios fails when a code is in neither.\n\n"
-                   "| Code | Text | Seen in |\n|---|---|---|\n")
-        for _, code, text in rows():
-            seen = reached.get(code)
-            where = f"`{seen[0]}`" + (f" and {len(seen) - 1} more" if len(seen) > 1 else "") if seen else f"none: {WITHOUT.get(code, 'to be found')}"
-            file.write(f"| {code} | {text.replace('|', chr(92) + '|')} | {where} |\n")

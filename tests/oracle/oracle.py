@@ -3,7 +3,6 @@
 
   oracle.py --ours BINARY [--genuine BINARY] [--jobs N] [WORD ...]     only scenarios whose name contains a word
   oracle.py --show WORD                                     prints what the genuine server answers
-  oracle.py --ours BINARY --errors                          all scenarios; then writes errors.md anew
 
 A scenario is a function with @scenario(...) in tests/oracle/*_scenarios.py; it is given a Trial and does things to it."""
 import argparse, difflib, functools, glob, importlib.util, json, multiprocessing, os, queue, re, sys, time
@@ -346,7 +345,6 @@ def main():
     parser.add_argument("--genuine", default=os.path.join(HERE, "..", "..", ".deps", "venv", "bin", "nats-server"))
     parser.add_argument("--jobs", type=int, default=4, help="scenarios at a time, each on a pair of servers of its own: they mostly wait")
     parser.add_argument("--show", action="store_true")
-    parser.add_argument("--errors", action="store_true")
     parser.add_argument("words", nargs="*")
     add_options(parser)
     options = parser.parse_args()
@@ -366,8 +364,6 @@ def main():
         for code in codes:
             reached.setdefault(code, []).append(chosen[i]["name"])
         results.add(chosen[i]["name"], outcome, "\n".join(lines))
-    if options.errors:
-        errors.write(reached)
     if not options.words and not options.only and not options.file:
         for wrong in errors.check(reached):
             results.failed(f"errors: {wrong}")

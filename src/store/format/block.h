@@ -1,26 +1,5 @@
-/* Block: one group commit on disk. Private to store/.
- *
- * 4 KiB aligned, a whole number of 4 KiB pages, inside one segment:
- *
- *   offset  size  field
- *        0     4  magic "HWBK"
- *        4     2  version: 1; 2: the body is encrypted
- *        6     2  bytes of this head (96)
- *        8     8  segment: its number
- *       16     8  offset: where this block begins in it
- *       24     8  number of the block, one more than that of the previous one
- *       32     8  durable: the highest block number whose sync had returned
- *       40     8  previous: head checksum of the previous block
- *       48     8  epoch: raised at each start, so that what an earlier life left behind cannot
- *                 continue this one
- *       56     4  body_len
- *       60     4  record_count
- *       64    16  store id
- *       80     8  XXH3-64 of the body
- *       88     8  XXH3-64 of the 88 bytes before
- *       96        records, zeros
- *  last 96        the same head again: one damaged page costs no more than the records in it
- */
+/* A block is one group commit on disk: whole pages of 4 KiB inside one segment, with the same head
+ * at both ends. "Block" in docs/internals/format.md has the layout. It is private to store/. */
 #pragma once
 
 #include <stdbool.h>

@@ -1,29 +1,9 @@
-/* Super: what is known about a store before its log is read: SUPER.a and SUPER.b. Private to
- * store/.
+/* SUPER.a and SUPER.b have what is known about a store before its log is read. "SUPER" in
+ * docs/internals/format.md has the layout. It is private to store/.
  *
- * Each file is 4 KiB; the one with the higher generation counts. They are written in turn, so that
- * a torn write leaves the other one.
- *
- *   offset  size  field
- *        0     8  magic "HOLDWATR"
- *        8     4  version: 1; 2 when there are seals; 3 when the store is encrypted
- *       12     4  zero
- *       16     8  generation
- *       24    16  store id, made at the first start
- *       40     8  epoch of the newest start, or of going on after a failure
- *       48     8  floor: segments before its one may be missing
- *       56     8  durable: number of a block that is certainly on disk (set with checkpoints,
- *                 and when the store is closed)
- *       64     8  place where that block ends
- *       72     8  hole end: segments before this one may be missing
- *      128   120  the data key, wrapped (store/format/cipher.h); zeros: the store is not encrypted
- *     2048     8  seals: count
- *     2056        16 bytes for each: place, block number
- *     4088     8  XXH3-64 of the 4088 bytes before
- *
- * A seal: a write or sync failed at this place, and the log went on in a later segment with the
- * block of this number. What stands from there on in its segment was refused: it is nobody's. All
- * blocks before that number are durable. */
+ * A seal says that a write or sync failed at its place, and that the log went on in a later segment
+ * with the block of its number. What stands from there on in its segment was refused: it is
+ * nobody's. All blocks before that number are durable. */
 #pragma once
 
 #include <stdbool.h>

@@ -1,27 +1,8 @@
-/* WITNESS: what a member of a cluster remembers of the logs of the others, and the proof that its
- * own store is no copy (journal/raft/replica_witness.c). Each write makes a new file that holds its
- * own time of birth. No tool can copy that time, so a file that holds another one is a copy.
+/* WITNESS has what a member of a cluster remembers of the logs of the others, and the proof that
+ * its own store is no copy (journal/raft/replica_witness.c). Each write makes a new file that holds
+ * its own time of birth. No tool can copy that time, so a file that holds another one is a copy.
  *
- *   offset  size  field
- *        0     8  magic "HWWITNS2"
- *        8     8  birth of the file in ns, or else its inode number with the top bit set;
- *                 0: the file system has neither; 1: the store is a copy
- *       16     8  WitnessFile.unsynced_boot
- *       24     8  number of runs
- *       32  16 r  OwnRun
- *           40 n  PeerBlock
- *      end     8  XXH3-64 of the bytes before
- *
- * A PeerBlock of server 2^64 - 1 has WitnessFile.has_dropped_block as its run, and peers_to_warn as
- * its block. Release 0.2 takes it for a peer that it never meets.
- *
- * Version 3 has PEER_MISSED. It keeps the magic, so that earlier releases can take the store back:
- * it always has that PeerBlock, with 3 as its version and the last run as its heard_in. A file
- * that such a release has written since lacks one of the two.
- *
- * "HWWITNS1" has the birth, and then the first three fields of each PeerBlock.
- *
- * All functions block. */
+ * "Files" in docs/internals/format.md has the layout and its versions. All functions block. */
 #pragma once
 
 #include <stdbool.h>
