@@ -1,4 +1,4 @@
-/* The same bytes at once and byte by byte must give the same sequence of operations. */
+/* Bytes must give the same sequence of operations whether they come at once or one by one. */
 #include "proto/leaf_parser.h"
 
 #include "fuzz_parse.h"

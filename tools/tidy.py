@@ -195,6 +195,8 @@ def check(path, upward):
     for number, line in enumerate(lines, 1):
         if re.search(r"\b(TODO|FIXME|XXX|HACK)\b", line):
             report(path, number, "unfinished work is not committed")
+        if re.search(r"/[*/] (Of|The same|Likewise)\b", line):
+            report(path, number, "a comment is a whole sentence, with a subject of its own")
         if line.rstrip() != line:
             report(path, number, "blanks at the end")
 

@@ -153,7 +153,7 @@ static json_t *call_with_flags(KeyCommand *command, const char *verb, json_t *fi
     return call(command, verb, fields);
 }
 
-/* The same for an answer that has a new secret. */
+/* This works like call_with_flags for an answer that has a new secret. */
 static json_t *call_for_secret(KeyCommand *command, const char *verb, json_t *fields) {
     uint8_t own[NKEY_BYTES], own_public[NKEY_BYTES];
     char xkey[NKEY_TEXT_LEN + 1];

@@ -64,9 +64,10 @@ bool side_fail(Side *side, const char *format, ...) __attribute__((format(printf
  * there was none, or it was an error. */
 json_t *side_call(Side *side, json_t *body, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* The same without a body and without repeats, for a request that some servers never answer. */
+/* This works like side_call without a body and without repeats, for a request that some servers
+ * never answer. */
 json_t *side_probe(Side *side, const char *subject);
-/* The same of a reply that came otherwise; what: for the error's text. */
+/* This reads a reply that came otherwise, as side_call does. The error's text names `what`. */
 json_t *side_read(Side *side, const char *what, natsMsg *reply);
 /* The names under member, of all pages of a listing. It has each that exists throughout. */
 json_t *side_list(Side *side, const char *member, const char *verb, const char *stream);
@@ -83,5 +84,5 @@ static inline bool succeeded(json_t *answer) {
 /* Members of objects; "" and 0 for what is absent. */
 const char *text_of(const json_t *object, const char *member);
 json_int_t number_of(const json_t *object, const char *member);
-/* Of a stream's info. */
+/* The info is a stream's. */
 json_int_t state_of(const json_t *info, const char *member);

@@ -250,7 +250,8 @@ static natsStatus probe(Side *side, const char *url, Spelling *out_spelling) {
     return status;
 }
 
-/* Of this thread's last attempt. Other details of libnats may quote a URL with its password. */
+/* The reason is that of this thread's last attempt. Other details of libnats may quote a URL with
+ * its password. */
 static const char *reason_for(natsStatus status) {
     const char *details = status == NATS_SSL_ERROR ? nats_GetLastError(NULL) : NULL;
     const char *place_end = details && details[0] == '(' ? strstr(details, "): ") : NULL;

@@ -42,8 +42,8 @@ KeyHolder access_key_find_anonymous(const Credentials *credentials);
 AuthVerdict access_key_admit(const Credentials *credentials, const KeyHolder *holder,
                              const AuthClaim *claim, const AuthUser **out_user, Slice *out_account,
                              Buf *out_why);
-/* The same for a key that belongs to an account, and to no user: with an operator, the account
- * needs a valid JWT. */
+/* This works like access_key_admit for a key that belongs to an account, and to no user: with an
+ * operator, the account needs a valid JWT. */
 AuthVerdict access_key_admit_account(const Credentials *credentials, Slice account, Buf *out_why);
 /* The index of the holder's account, without any check. False: it is not known here. */
 bool access_key_account(const Credentials *credentials, const KeyHolder *holder, Arena *arena,

@@ -198,8 +198,8 @@ void auth_release(const AuthUser *user);
 
 /* Any thread. Slow by design: 100 ms and more. */
 bool auth_hash_matches(Slice hash, Slice secret);
-/* The same: appends the hash of secret, with the kind, cost and salt that setting begins with.
- * ERR_SYNTAX: it has none. */
+/* Any thread may call this, and it is as slow. It appends the hash of secret, with the kind, cost
+ * and salt that setting begins with. ERR_SYNTAX means that setting has none. */
 MUST_CHECK Status auth_hash(Slice secret, Slice setting, Buf *out_hash);
 
 /* The user of `now` that has the same name, secret and account as `old`: it may stay connected

@@ -22,5 +22,5 @@ const AuthUser *callout_call_user(CalloutCall *call, Worker *here, const Credent
 size_t callout_call_account(const CalloutCall *call);
 /* At any time; done does not run afterwards. NULL-safe. */
 void callout_call_free(CalloutCall *call);
-/* The same after workers_join. */
+/* This takes the place of callout_call_free after workers_join. */
 void callout_call_discard(CalloutCall *call);

@@ -115,7 +115,7 @@ MUST_CHECK Status claims_read_operator(Slice token, Arena *arena, Buf *out_error
 MUST_CHECK Status claims_read_account(Slice token, Arena *arena, Buf *out_error,
                                       AccountClaims *out);
 MUST_CHECK Status claims_read_user(Slice token, Arena *arena, Buf *out_error, UserClaims *out);
-/* Of a token that claims_read_user has accepted before: spares the check of its signature. */
+/* The token is one that claims_read_user has accepted before, so its signature is not checked. */
 MUST_CHECK Status claims_read_user_again(Slice token, Arena *arena, Buf *out_error,
                                          UserClaims *out);
 

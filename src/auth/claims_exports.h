@@ -7,7 +7,7 @@
  * limits. ERR_SYNTAX: out_error (may be NULL) says why. */
 MUST_CHECK Status claims_read_exports(AccountClaims *claims, Arena *arena, Buf *out_error);
 
-/* Of claims.c. Returns ERR_SYNTAX; error may be NULL. */
+/* claims.c defines this. It returns ERR_SYNTAX, and error may be NULL. */
 Status claims_fail(Buf *error, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* json: an object of keys and times, or empty. */
 MUST_CHECK Status claims_read_revocations(Slice json, Arena *arena, Buf *out_error,

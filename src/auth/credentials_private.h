@@ -28,5 +28,5 @@ struct Credentials {
 
 /* The callout of the configuration decides about clients that claim to be this user. */
 bool auth_needs_callout(const Credentials *credentials, const AuthUser *user, AuthConnection way);
-/* Of a key without a JWT; NULL: there is none. */
+/* The key has no JWT. The result is NULL if it has no user. */
 const AuthUser *access_key_user(const Credentials *credentials, const AccessKey *key);

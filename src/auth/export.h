@@ -62,7 +62,7 @@ typedef struct ExportIndex {
     size_t count;
 } ExportIndex;
 
-/* The same for many questions to one list, which may grow between them. */
+/* The index speeds up many questions to one list, which may grow between them. */
 const ExportOptions *exports_find_indexed(ExportList exports, ExportIndex *index, bool is_service,
                                           Slice subject);
 void export_index_done(ExportIndex *index);

@@ -18,7 +18,8 @@ static bool is_zone_name(Slice name) {
     return name.len > 0 && name.len <= ZONE_NAME_BYTES_MAX;
 }
 
-/* Of the zone from UTC. An empty name: the server's own zone, which TZ may set. */
+/* The offset is the zone's from UTC. An empty name means the server's own zone, which TZ may
+ * set. */
 static Status read_offset(Slice name, int64_t now_s, int64_t *out_offset_s) {
     Buf path = {0};
     char *text = NULL;

@@ -41,8 +41,8 @@ typedef struct TokenClaim {
  */
 MUST_CHECK Status jwt_user_new(const Trust *trust, const TokenClaim *claim, Arena *arena,
                                Buf *out_why, Slice *out_account, JwtUser **out_user);
-/* Of a callout of the configuration, whose answers key signs: the account is the one that the
- * user's JWT names as its audience; its index is not set yet. */
+/* This serves a callout of the configuration, whose answers key signs. The account is the one that
+ * the user's JWT names as its audience; its index is not set yet. */
 MUST_CHECK Status jwt_user_vouched(const TokenClaim *claim, Slice key, Buf *out_why,
                                    JwtUser **out_user);
 /* A callout has answered with this JWT. The user goes by the JWT's name, else by the one that

@@ -31,7 +31,7 @@ typedef struct PermissionsOptions {
     int64_t responses_expire_ns; /* 0 = 2 minutes; negative = never */
 } PermissionsOptions;
 
-/* Of their subjects; allow_responses is not looked at. */
+/* Only their subjects are compared, and allow_responses is not looked at. */
 bool permissions_options_equal(const PermissionsOptions *a, const PermissionsOptions *b);
 
 typedef struct Permissions Permissions;
@@ -45,7 +45,7 @@ void permissions_free(Permissions *permissions);
  * ns when cached. */
 bool permissions_may_publish(Permissions *permissions, Slice subject);
 
-/* Of a subject that has two names: neither is denied, and one is allowed. */
+/* A subject that has two names is permitted if neither is denied, and one is allowed. */
 bool permissions_may_publish_as(Permissions *permissions, Slice subject, Slice alias);
 
 /* subject may have wildcards, queue may be empty. What the subscription covers may still be denied

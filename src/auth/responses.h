@@ -29,6 +29,7 @@ Slice responses_subscription_of(const Responses *responses, Slice reply);
 
 /* Whether a message to that subject is permitted; counts it. */
 bool responses_use(Responses *responses, Slice subject, uint64_t now_ns);
-/* The same, and the permit for an inbox starts anew, so that a service can go on sending parts. Any
- * other subject may be one of a stream, which one request must not open for ever. */
+/* This works like responses_use, and the permit for an inbox starts anew, so that a service can go
+ * on sending parts. Any other subject may be one of a stream, which one request must not open for
+ * ever. */
 bool responses_use_for_part(Responses *responses, Slice subject, uint64_t now_ns);

@@ -9,7 +9,7 @@ typedef struct RigKey {
     char text[NKEY_TEXT_LEN + 1];
 } RigKey;
 
-/* The same for the same number. */
+/* One number always gives the same key. */
 RigKey rig_key(NkeyKind kind, uint8_t number);
 
 /* A token about subject; more: members of the claims, "\"exp\":5,"; nats: members of what its type

@@ -8,7 +8,7 @@
 typedef struct Arena Arena;
 
 Arena *arena_new(void);
-/* The same for what is kept long and is mostly small: takes 1 KB at first. */
+/* This arena suits what is kept long and is mostly small: it takes 1 KB at first. */
 Arena *arena_new_small(void);
 void arena_free(Arena *arena);
 

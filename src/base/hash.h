@@ -17,7 +17,7 @@ void hash_set_seed(uint64_t seed);
 /* XXH3-64, the same everywhere: for checksums on disk. */
 uint64_t hash_checksum(const void *bytes, size_t len);
 
-/* The same of bytes that come piece by piece. */
+/* This computes hash_checksum of bytes that come piece by piece. */
 typedef struct HashSum HashSum;
 HashSum *hash_sum_new(void);
 /* NULL-safe. */

@@ -230,7 +230,7 @@ static size_t find64(const Map64Slot *slots, size_t cap, uint64_t key) {
     return i;
 }
 
-/* The same in the former table. NULL: the key belongs in the new one. */
+/* This works like find64 in the former table. It returns NULL if the key belongs in the new one. */
 static Map64Slot *find_old(const Map64 *map, uint64_t key) {
     const Map64Old *old = map->old;
     if (__builtin_expect(old == NULL, 1) || !is_unmoved(&old->move, hash_u64(key)))

@@ -23,7 +23,7 @@ typedef struct Map {
 } Map;
 
 void map_done(Map *map);
-/* The same, after mem_free of each value. */
+/* This calls mem_free for each value first. */
 void map_done_with_values(Map *map);
 
 /* NULL when there is none. */
@@ -58,5 +58,6 @@ void *map64_put(Map64 *map, uint64_t key, void *value);
 void *map64_remove(Map64 *map, uint64_t key);
 /* No removal while iterating. */
 bool map64_next(const Map64 *map, size_t *at, uint64_t *out_key, void **out_value);
-/* The same; NULL at the end. The value may be changed, but not to NULL. */
+/* This iterates like map64_next, and returns NULL at the end. The value may be changed, but not to
+ * NULL. */
 Map64Slot *map64_next_slot(const Map64 *map, size_t *at);

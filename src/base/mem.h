@@ -14,7 +14,8 @@ void *mem_realloc(void *ptr, size_t size) __attribute__((alloc_size(2), returns_
 
 /* NULL when memory is out: for sizes that a peer chose, after they were checked against a limit. */
 void *mem_try_alloc(size_t size) __attribute__((malloc, alloc_size(1)));
-/* Likewise; ptr stays valid then. A very large block grows without a copy. */
+/* This returns NULL when memory is out, and ptr stays valid then. A very large block grows without
+ * a copy. */
 void *mem_try_realloc(void *ptr, size_t size) __attribute__((alloc_size(2)));
 
 /* Owned copy of len bytes with a zero byte behind them. */

@@ -20,7 +20,7 @@ void name_order_done(NameOrder *order) {
     order->len = 0;
 }
 
-/* Of the block where name is, or belongs: the last that begins at or before it. */
+/* This finds the block where name is, or belongs: the last that begins at or before it. */
 static size_t find_block(const NameOrder *order, Slice name) {
     size_t low = 0, high = order->blocks.len;
     while (high - low > 1) {

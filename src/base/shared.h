@@ -17,9 +17,8 @@ Shared *shared_new(size_t len);
 /* NULL when memory is out: for sizes that a peer chose. */
 Shared *shared_try_new(size_t len);
 
-/* The same with a reference to under, which goes with it: bytes of both are held by one. Takes
- * under.
- */
+/* The new block keeps a reference to under, which goes with it, so one reference holds the bytes of
+ * both. It takes under. */
 Shared *shared_new_over(size_t len, Shared *under);
 
 /* Takes memory from mem_alloc, which stays where it is. */
@@ -37,7 +36,7 @@ Shared *shared_ref(Shared *shared);
 /* NULL-safe; the last one frees. */
 void shared_unref(Shared *shared);
 
-/* The same for so many references, at the cost of one. */
+/* This takes so many references, at the cost of one. */
 void shared_ref_many(Shared *shared, uint32_t count);
 void shared_unref_many(Shared *shared, uint32_t count);
 

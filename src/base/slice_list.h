@@ -4,7 +4,7 @@
 #include "base/arena.h"
 #include "base/slice.h"
 
-/* The same slices in the same order. */
+/* Two lists are equal if they have the same slices in the same order. */
 static inline bool slice_list_equal(const Slice *a, size_t a_count, const Slice *b,
                                     size_t b_count) {
     if (a_count != b_count)

@@ -15,19 +15,19 @@ static inline void sort_items(void *items, size_t count, size_t size,
     sort_items(items, count, sizeof(typeof(*(items))), compare)
 #define sort_vec(vec, compare) sort_array((vec)->at, (vec)->len, compare)
 
-/* Of uint64_t, ascending. */
+/* The order is ascending. */
 static inline int compare_u64(const void *a, const void *b) {
     const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
     return (x > y) - (x < y);
 }
 
-/* Of uint32_t, ascending. */
+/* The order is ascending. */
 static inline int compare_u32(const void *a, const void *b) {
     const uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
     return (x > y) - (x < y);
 }
 
-/* Of char *. */
+/* The items are pointers to char. */
 static inline int compare_text(const void *a, const void *b) {
     return strcmp(*(char *const *)a, *(char *const *)b);
 }

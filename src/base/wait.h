@@ -35,5 +35,5 @@ static inline void wait_cancel(Wait *wait) {
 
 /* Ends all in order. Those that are added meanwhile stay. */
 void waits_end(List *waits, WaitEnd end);
-/* The same with WAIT_READY, for the first ones whose mark is not above this one. */
+/* This ends the first waits with WAIT_READY, as far as their mark is not above this one. */
 void waits_reach(List *waits, uint64_t mark);

@@ -99,7 +99,8 @@ typedef struct PortOps {
     /* May be NULL: never. The server behind the port has said that a stream of that subject is
      * congested. bus_port_drained tells the end. */
     bool (*has_congested_stream)(Port *port, Slice subject);
-    /* The same for another receiver, which senders treat as is_congested. */
+    /* This works like has_congested_stream for another receiver, which senders treat as
+     * is_congested. */
     bool (*has_slow_receiver)(Port *port, Slice subject);
     /* Optional. Describes the port in traces: members of a JSON object, a comma in front of
      * each. */
@@ -244,7 +245,8 @@ Sub *sub_add_group(Account *account, Port *port, Slice subject, Slice name, Slic
 void sub_set_members(Sub *sub, uint32_t members);
 /* Frees sub; inside deliver too: nothing is delivered to it any more. */
 void sub_remove(Sub *sub);
-/* The same when a link between servers is lost: the subscriber may still be there. */
+/* This takes the place of sub_remove when a link between servers is lost: the subscriber may still
+ * be there. */
 void sub_remove_lost(Sub *sub);
 /* For taps: the change that they hear of is such a removal. */
 bool account_is_losing(const Account *account);
@@ -279,22 +281,23 @@ size_t bus_publish_directed(Account *account, Slice to, const Message *message, 
 /* Whether anyone, on any worker, would receive it. Cached. */
 bool bus_has_interest(Account *account, Slice literal);
 
-/* The same without the plain subscriptions of that port. Not cached. */
+/* This leaves out the plain subscriptions of that port. It is not cached. */
 bool bus_has_other_interest(Account *account, Slice literal, const Port *port);
 
-/* The same without subscriptions that begin with a wildcard. Those listen to everything, and are no
+/* This leaves out subscriptions that begin with a wildcard. Those listen to everything, and are no
  * sign that a stream or a service is there. */
 bool bus_has_named_interest(Account *account, Slice literal);
 
 /* Whether one of the local receivers of `literal`, or one that another worker has reported, is
  * congested. */
 bool bus_is_congested(Account *account, Slice literal);
-/* The same without the other servers, on the worker of the account's routes. */
+/* This works like bus_is_congested without the other servers, on the worker of the account's
+ * routes. */
 bool bus_has_slow_receiver_here(Account *account, Slice literal);
-/* The same for streams, here or on another server, and for workers that are behind with their mail.
- * These catch up soon, so a publisher can wait for the end (bus_wait_for_drain). */
+/* This looks only at streams, here or on another server, and at workers that are behind with their
+ * mail. These catch up soon, so a publisher can wait for the end (bus_wait_for_drain). */
 bool bus_is_stream_congested(Account *account, Slice literal);
-/* The same for a message from another server: it looks neither at a third nor through imports. */
+/* This serves a message from another server: it looks neither at a third nor through imports. */
 bool bus_is_congested_here(Account *account, Slice literal);
 
 /* Whether another worker has much of this one's mail left to deal with. */
@@ -415,7 +418,7 @@ typedef struct BusStats {
 void bus_stats(const Bus *bus, BusStats *out);
 /* Own subscriptions, without those that imports make; each must not add or remove any. */
 void account_each_sub(Account *account, void (*each)(void *cookie, Sub *sub), void *cookie);
-/* The same in parts of some 200 subjects, from *at = 0 until it returns true, when *at is 0 again.
- * A subscription that stays from the first part to the last comes exactly once. */
+/* This visits them in parts of some 200 subjects, from *at = 0 until it returns true, when *at is 0
+ * again. A subscription that stays from the first part to the last comes exactly once. */
 bool account_each_sub_part(Account *account, uint32_t *at, void (*each)(void *cookie, Sub *sub),
                            void *cookie);

@@ -191,7 +191,7 @@ void crossing_write_info(const Crossing *crossing, Buf *out) {
                crossing->previous ? account_name(crossing->source) : (Slice){0}, detail, out);
 }
 
-/* Of a responder behind another import, only the account is told. */
+/* If the responder is behind another import, only its account is told. */
 void port_write_info(Port *port, const Account *account, Buf *out) {
     const Crossing *crossing = crossing_of(port);
     if (crossing)

@@ -18,7 +18,8 @@ typedef struct Denial {
 /* Copies. Count 1. */
 Shared *denials_new(const Denial *at, size_t count);
 
-/* The same for a shadow (shadow.h), which is also denied all that came through a service import. */
+/* This works like denials_new for a shadow (shadow.h), which is also denied all that came through a
+ * service import. */
 Shared *denials_new_for_shadow(const Denial *at, size_t count);
 bool denials_are_of_shadow(Shared *denials);
 

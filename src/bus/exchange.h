@@ -24,7 +24,7 @@ enum {
      */
     EXCHANGE_BEHIND_MESSAGES = 8192,
     EXCHANGE_BEHIND_BYTES = 4 * 1024 * 1024,
-    /* The same for what messages with many receivers make it deliver: above this, the connection
+    /* This bounds what messages with many receivers make a worker deliver: above it, the connection
      * that brought the last one waits (worker_hold_input). */
     EXCHANGE_BEHIND_DELIVERIES = WORKER_BUDGET,
     /* A change of interest counts as so many of those. */
@@ -50,7 +50,7 @@ enum {
 
 typedef struct ExchangeMail ExchangeMail;
 
-/* Of this queue group, that worker chooses a member. */
+/* That worker chooses a member of this queue group. */
 typedef struct Pick {
     unsigned worker;
     Slice queue;

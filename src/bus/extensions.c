@@ -46,7 +46,7 @@ typedef struct Use {
     Slice stream, rest; /* the subject behind the verb */
     Slice body;         /* of EXTENSION_BIND: the bound subject */
     bool is_request;    /* to the API and with a reply, so the server before this one knew it */
-    /* Of a refusal. */
+    /* A refusal names this subject. */
     Slice lacking;
     size_t op;
 } Use;
@@ -113,8 +113,8 @@ static Slice name_under(const Use *use, Slice api, Slice tail) {
                                                                          : JOIN(use, api, tail);
 }
 
-/* Of a subject behind the API's prefix. This server's own API has two names: either may allow, and
- * the name with the domain does not get around a deny of the plain one. */
+/* The tail is a subject behind the API's prefix. This server's own API has two names: either may
+ * allow, and the name with the domain does not get around a deny of the plain one. */
 static Grant grant_of(Use *use, Slice tail) {
     const Slice domain = use->from->home->bus->api_domain;
     const bool is_plain = slice_equal(use->api, plain_api);

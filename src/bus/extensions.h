@@ -25,8 +25,9 @@ const Message *extensions_check_request(Account *account, Slice to, const Messag
  * counts. Nothing is reported. */
 bool extensions_may_publish(Port *from, Slice pattern);
 
-/* Of a request to `to` that binds a lease to its connection: a subject that has a subscriber while
- * that connection is open, on whichever member. Else empty. It may lie in out. */
+/* If a request to `to` binds a lease to its connection, this returns a subject that has a
+ * subscriber while that connection is open, on whichever member. Otherwise the result is empty. It
+ * may lie in out. */
 Slice extensions_presence(Slice to, const Message *message, Buf *out);
 
 /* The headers of a publish to `to`, or a copy in the turn's arena without what the sender may not

@@ -96,7 +96,7 @@ static bool is_avoided(const Part *part, const GroupChoice *choice, unsigned wor
     return choice->avoided && choice->avoided[worker].has_leaving_ports && part->side == SIDE_HERE;
 }
 
-/* Of them, those that may have the message. */
+/* Only the members that may have the message count. */
 static uint32_t count_allowed(const WorkerCount *members, const Part *part,
                               const GroupChoice *choice) {
     bool is_denied = members->denials &&

@@ -44,8 +44,9 @@ struct TrieNode {
     char token[];
 };
 
-/* Of a subject that was asked for twice in a row, what covers it: as long as one inbox, one deliver
- * subject gets many messages, it is not hashed and looked up for each. Any change ends it. */
+/* This remembers what covers a subject that was asked for twice in a row. As long as one inbox or
+ * one deliver subject gets many messages, it is not hashed and looked up for each. Any change ends
+ * that. */
 enum { LAST_SUBJECT_MAX = 64, LAST_REFS_MAX = 4 };
 typedef struct LastMatch {
     uint32_t seen;        /* hash of the subject that was asked for last */
@@ -124,16 +125,17 @@ static inline void matched_done(Matched *matched) {
 Ref interest_exact(Interest *interest, Slice subject);
 /* Those to exactly this subject and queue; false: there are none. */
 bool interest_receivers(Interest *interest, Slice subject, Slice queue, Receivers *out);
-/* The same as a count: own ones and other workers'. queue empty = plain ones only. */
+/* This counts those receivers, both own ones and other workers'. With an empty queue, only plain
+ * ones count. */
 uint64_t interest_count(Interest *interest, Slice subject, Slice queue);
-/* The same without those that other servers have at this worker. */
+/* This leaves out those that other servers have at this worker. */
 uint64_t interest_count_near(Interest *interest, Slice subject, Slice queue);
 
 void interest_each(Interest *interest, void (*each)(void *cookie, Sub *sub), void *cookie);
 /* See account_each_sub_part. */
 bool interest_each_part(Interest *interest, uint32_t *at, void (*each)(void *cookie, Sub *sub),
                         void *cookie);
-/* The same for each subject and queue, with interest_count_near. */
+/* This visits each subject and queue in parts, with its interest_count_near. */
 bool interest_each_count_part(Interest *interest, uint32_t *at,
                               void (*each)(void *cookie, Slice subject, Slice queue,
                                            uint64_t count),

@@ -17,7 +17,8 @@ typedef enum LatencyStatus {
 
 typedef struct Latency Latency;
 
-/* Of a tracked service. NULL: this request is not measured. Borrows the crossing's import. */
+/* The crossing is that of a tracked service. NULL means that this request is not measured. The
+ * result borrows the crossing's import. */
 Latency *latency_sample(const Crossing *crossing, Slice headers);
 /* NULL-safe. */
 void latency_free(Latency *latency);

@@ -65,7 +65,7 @@ typedef struct Inbox {
 void inbox_open(Inbox *inbox, const InboxOps *ops, Worker *home, Account *account, Slice subject);
 /* Cancels its requests. Harmless when closed. */
 void inbox_close(Inbox *inbox);
-/* The same after workers_join, before the bus is freed. */
+/* This takes the place of inbox_close after workers_join, before the bus is freed. */
 void inbox_discard(Inbox *inbox);
 
 /* Publishes message, which is borrowed for the call, with a reply subject. kind may be empty. */

@@ -22,6 +22,7 @@ void shadows_remove(Sub *original);
 /* Hands a message that was published to `to` to the original, which is no other server's. */
 void shadow_deliver(Sub *shadow, Slice to, const Message *message);
 
-/* Of the shadow of a leafnode's subscription: as forward_objection, and PortOps.forward. */
+/* This does for the shadow of a leafnode's subscription what forward_objection and PortOps.forward
+ * do. */
 const char *shadow_objection(const Sub *shadow, Slice to, const Message *message);
 void shadow_forward(const Sub *shadow, const Forwarding *forwarding);

@@ -18,9 +18,9 @@ typedef struct TraceRequest {
  * account does not want to hear of. O(length). */
 TraceRequest trace_request_of(Account *account, Slice headers, bool is_first);
 
-/* Of a message whose trace is off: its headers say so to other servers. In arena. */
+/* The result, in arena, has the headers that tell other servers that the message's trace is off. */
 Slice trace_switch_off(Slice headers, Arena *arena);
-/* The same, so that they report to dest. */
+/* The result, in arena, has the headers that make other servers report to dest. */
 Slice trace_redirect(Slice headers, Slice dest, Arena *arena);
 
 typedef struct TracedMessage {

@@ -77,7 +77,7 @@ void cluster_tell_lame_duck(Cluster *main);
 void cluster_shut_down(Cluster *main);
 /* On cluster's worker: closes its links after their outboxes are written. */
 void cluster_close_all(Cluster *cluster);
-/* The same for its lanes within the cluster, which are then dialled again. */
+/* This closes only its lanes within the cluster, which are then dialled again. */
 void cluster_restart_routes(Cluster *cluster, const char *reason);
 
 /* The cluster's current name. Borrowed until the next turn. */
@@ -95,7 +95,7 @@ uint16_t cluster_port(const Cluster *main, LinkKind kind);
 Slice cluster_own_address(const Cluster *main, LinkKind kind);
 /* Other servers of this cluster that this one has a link to. */
 size_t cluster_member_count(const Cluster *main);
-/* The same with those of other clusters. */
+/* This also counts the servers of other clusters. */
 size_t cluster_peer_count(const Cluster *main);
 /* How many servers of this cluster the configuration names, this one included, unless they are
  * known to lack JetStream. Routes that lead to the same server count once, and a name counts as its

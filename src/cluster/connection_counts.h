@@ -13,7 +13,7 @@ typedef enum ConnectionKind {
 
 /* Sets this server's count. */
 void connection_counts_set(Cluster *main, Slice account, ConnectionKind kind, uint64_t count);
-/* The same, if that is fewer than before. */
+/* This sets the count only if it is lower than before. */
 void connection_counts_lower(Cluster *main, Slice account, ConnectionKind kind, uint64_t count);
 
 /* What is left for this server of a limit. */

@@ -50,7 +50,8 @@ static inline bool greeting_is_dialled(const Greeting *greeting) {
 static inline bool greeting_is_for_lane(const Greeting *greeting) {
     return greeting->purpose.session != 0;
 }
-/* Of the cluster block or the gateway block. Borrowed until a reload. */
+/* The options are those of the cluster block or the gateway block. They are borrowed until a
+ * reload. */
 static inline const ClusterOptions *greeting_options(const Greeting *greeting) {
     return cluster_options_of(greeting->cluster->main, greeting->kind);
 }
@@ -75,7 +76,7 @@ void greeting_send(Greeting *greeting, const char *verb, const Hello *hello);
 void greeting_refuse(Greeting *greeting, const char *error);
 /* Closes, and sends nothing. */
 void greeting_fail(Greeting *greeting, const char *reason);
-/* The same when neither side is at fault. */
+/* This closes too, when neither side is at fault. */
 void greeting_leave(Greeting *greeting);
 
 /* Whether another member has the peer's name. That member may have lost power and be back under a

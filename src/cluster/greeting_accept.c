@@ -101,7 +101,7 @@ static void answer_agreed(Greeting *greeting, unsigned lane, Slice early) {
     buf_done(&proof);
 }
 
-/* Of two servers that dial each other at once, the one with the lower id keeps its connection. */
+/* If two servers dial each other at once, the one with the lower id keeps its connection. */
 static void on_control(Greeting *greeting, Slice early) {
     Cluster *cluster = greeting->cluster;
     Slice id = greeting->hello.server_id;

@@ -126,7 +126,7 @@ static void answer_secret(Greeting *greeting) {
     }
 }
 
-/* Of a lane: the server behind the address may be another one by now. */
+/* When a lane is dialled, the server behind the address may be another one by now. */
 static bool is_expected(const Greeting *greeting) {
     const Member *member = member_by_session(greeting->cluster->main, greeting->purpose.session);
     return member && slice_equal(member->id, greeting->hello.server_id);

@@ -85,7 +85,8 @@ void cluster_handle(Cluster *cluster, FrameType first, FrameType last, const Lin
  * a link that is down it does nothing. */
 void link_send(PeerLink *link, FrameType type, const Slice *parts, size_t count, Shared *owner);
 
-/* The same for parts that lie in different memory. Each of the owners may be NULL. */
+/* This works like link_send for parts that lie in different memory. Each of the owners may be
+ * NULL. */
 void link_send_each(PeerLink *link, FrameType type, const Slice *parts, Shared *const *owners,
                     size_t count);
 
@@ -142,7 +143,7 @@ bool link_takes_authors(const PeerLink *link);
 unsigned peer_index(const Peer *peer);
 Slice peer_name(const Peer *peer);
 Slice peer_id(const Peer *peer); /* new at each of its starts */
-/* Of a server behind a gateway; empty for one of this cluster. */
+/* Only a server behind a gateway has this name. It is empty for one of this cluster. */
 Slice peer_cluster(const Peer *peer);
 /* NULL while it is down, or lives on another worker. */
 PeerLink *peer_lane(const Peer *peer, unsigned lane);
@@ -158,7 +159,7 @@ void cluster_each_peer(const Cluster *cluster, void (*each)(void *cookie, Peer *
 /* These three answer on any worker; the answers change by mail. */
 /* The round trip to the server of that name, without time in queues. 0: it is not known. */
 uint64_t cluster_rtt_ns(const Cluster *cluster, Slice name);
-/* The same for the furthest server that has a link. */
+/* This is the round trip to the furthest server that has a link. */
 uint64_t cluster_rtt_max_ns(const Cluster *cluster);
 /* The server of that name is far. */
 bool cluster_is_far(const Cluster *cluster, Slice name);

@@ -45,7 +45,7 @@ typedef struct Way {
 typedef struct FrameMail {
     Mail mail;
     Way way; /* of one that is to be sent */
-    /* Of bulk: the mail returns to the group's home when the lane has room for more. */
+    /* Bulk mail returns to this worker, the group's home, when the lane has room for more. */
     Worker *from;
     ReplicaLink *carrier; /* on the lane's worker */
     uint32_t server;

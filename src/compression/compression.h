@@ -47,5 +47,6 @@ bool compression_can_stay(CompressionMode agreed, CompressionMode before, Compre
 /* It ends the connection at a block that is damaged or would be larger than its message_max, 64 KiB
  * until the owner allows more. One call decodes 256 KiB and one block at most. */
 ConnCodec *compression_codec_new(void);
-/* Of codec, or the one beneath it. It begins at COMPRESSION_S2_UNCOMPRESSED. */
+/* The level is that of codec, or of the one beneath it. It begins at
+ * COMPRESSION_S2_UNCOMPRESSED. */
 void compression_codec_set_level(ConnCodec *codec, CompressionMode level);

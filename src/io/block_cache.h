@@ -53,7 +53,8 @@ uint64_t block_cache_bytes(void);
  * cannot reclaim it, so it shrinks to as little as 1/32 while the process uses more than two
  * thirds. Call this regularly, as the heap also grows while no block is read. */
 void block_cache_fit(void);
-/* The same for memory_use. Lowers *size by what it frees, and returns how much more it could. */
+/* memory_use calls this instead. It lowers *size by what it frees, and returns how much more it
+ * could. */
 uint64_t block_cache_fit_into(uint64_t limit, uint64_t *size);
 /* Replaces the limit in that rule; 0 goes back to it. */
 void block_cache_set_memory(uint64_t bytes);

@@ -183,8 +183,9 @@ void conn_close(Conn *conn, ConnEnd end);
 /* What is pending is written first, for write_deadline at most (5 s when there is none). No more
  * on_data; what is appended afterwards is dropped. */
 void conn_close_after_flush(Conn *conn);
-/* The same for a peer that is cut off in the middle of what it sends: it has a moment to read why,
- * then the connection is reset, so that a write of it fails instead of going nowhere. */
+/* This closes on a peer that is cut off in the middle of what it sends. The peer has a moment to
+ * read why, and then the connection is reset, so that its next write fails instead of going
+ * nowhere. */
 void conn_reset_after_flush(Conn *conn);
 
 static inline bool conn_is_congested(const Conn *conn) {
@@ -206,7 +207,7 @@ void conn_done(Conn *conn);
 /* Bytes that all outboxes of this worker hold together. Any thread; from others it is approximate.
  */
 size_t conn_pending_total(const Worker *worker);
-/* The same for all workers together; approximate. */
+/* This is the approximate sum of all workers. */
 size_t conn_pending_of_process(void);
 
 /* Any thread. The most that all outboxes of the process may hold together; above, the fullest

@@ -49,7 +49,7 @@ struct ConnCodec {
     const char *forwarded_for;
 };
 
-/* Of one that no connection has taken. NULL-safe. */
+/* No connection may have taken the codec. It may be NULL. */
 static inline void conn_codec_free(ConnCodec *codec) {
     for (ConnCodec *under; codec; codec = under) {
         under = codec->under;
@@ -70,7 +70,7 @@ static inline ConnCodec *conn_codec_stack(ConnCodec *over, ConnCodec *under) {
  * counts it as used. */
 void conn_push_codec(Conn *conn, ConnCodec *codec, Slice early);
 
-/* The same beneath the top one of those that it has. codec has nothing to say yet. */
+/* This puts codec beneath the top one of those that conn has. The codec has nothing to say yet. */
 void conn_insert_codec(Conn *conn, ConnCodec *codec);
 
 /* A codec that waited for something other than input can go on: decode is called, with nothing. */

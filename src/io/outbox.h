@@ -47,7 +47,7 @@ typedef struct OutLane {
     const char *last; /* where the one before ended */
 } OutLane;
 
-/* Of one worker: recycled pieces and blocks, and its sums. */
+/* Each worker has one pool, with its recycled pieces and blocks, and its sums. */
 typedef struct OutPool {
     OutPiece *pieces;
     size_t piece_count;

@@ -19,7 +19,8 @@ typedef enum PathUse { PATH_READ, PATH_WRITE } PathUse; /* the second includes t
 /* OK: the file or folder can be used so, or is absent. ERR_IO: errno is set, and out_why gets a
  * sentence with the path, the cause and the remedy. */
 MUST_CHECK Status path_check(const char *path, PathUse use, Buf *out_why);
-/* The same, without errno, for reading a folder and all up to depth levels below it. */
+/* This works like path_check, without errno, for reading a folder and all up to depth levels below
+ * it. */
 MUST_CHECK Status path_check_tree(const char *path, unsigned depth, Buf *out_why);
 
 /* ERR_SYNTAX, with a sentence in out_why: it looks like a URL, or like a remote path of scp or

@@ -17,6 +17,6 @@ struct Round {
 /* The round leaves when the home next takes its mail. end runs on the home, also in workers_drain,
  * and may free the round. */
 void round_begin(Round *round, Worker *home, void (*end)(Round *round));
-/* The same, and visit runs once on each worker, first on the home. */
+/* This works like round_begin, and visit runs once on each worker, first on the home. */
 void round_begin_visits(Round *round, Worker *home, void (*visit)(Round *round, Worker *here),
                         void (*end)(Round *round));

@@ -5,5 +5,5 @@
 
 /* path is a link whose target cannot be reached. */
 bool symlink_is_broken(const char *path);
-/* The same because the target is missing, as on a volume that is not mounted. */
+/* The link is broken because its target is missing, as on a volume that is not mounted. */
 bool symlink_is_dangling(const char *path);

@@ -113,7 +113,8 @@ uint64_t worker_take_longest_turn_ns(Worker *worker);
 
 /* Any thread: posts at once. */
 void worker_post_now(Worker *to, Mail *mail);
-/* The same in two steps. Without the second, a sleeping worker finds the mail in its next turn. */
+/* These post in two steps. Without the second, a sleeping worker finds the mail in its next
+ * turn. */
 void worker_push(Worker *to, Mail *mail);
 void worker_wake(Worker *worker);
 

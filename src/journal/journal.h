@@ -374,7 +374,7 @@ void journal_leave_slot(Journal *journal, JournalGroup *group);
  * same key. The owner ends the lock with one entry of its own, by journal_append_past_pause. Locks
  * queue up like entries. */
 void journal_lock(Journal *journal, JournalGroup *group, uint64_t key);
-/* The same ahead of all that waits. Does nothing if that lock is first already. */
+/* This locks ahead of all that waits. It does nothing if that lock is first already. */
 void journal_lock_first(Journal *journal, JournalGroup *group, uint64_t key);
 /* From ops->apply or ops->refused. Does nothing unless that lock is the first. */
 void journal_unlock(Journal *journal, JournalGroup *group, uint64_t key);

@@ -52,8 +52,8 @@ enum {
     /* A checkpoint is made when the log has grown by this: a start reads no more than about that.
      */
     JOURNAL_CHECKPOINT_LOG_BYTES = 256 * 1024 * 1024,
-    /* Likewise when so many records were written: as many as bytes / this. Small ones take longer
-       to replay than to read. */
+    /* A checkpoint is also made after as many records as those bytes divided by this. Small records
+     * take longer to replay than to read. */
     JOURNAL_CHECKPOINT_RECORD_SHARE = 256,
     /* A group keeps a message in the checkpoint for so many bytes of log between two of them. */
     JOURNAL_INLINE_SHARE = 32 * 1024,
@@ -249,7 +249,7 @@ bool checkpointer_is_disabled(const Checkpointer *checkpointer);
 uint64_t checkpointer_failures(const Checkpointer *checkpointer);
 /* Where the log's floor would be if nothing were kept for late followers. */
 LogPosition checkpointer_own_floor(const Checkpointer *checkpointer);
-/* Of the newest one. */
+/* This is the generation of the newest checkpoint. */
 uint64_t checkpointer_generation(const Checkpointer *checkpointer);
 /* What the states of the last one in this run took. */
 uint64_t checkpointer_state_bytes(const Checkpointer *checkpointer);

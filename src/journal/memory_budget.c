@@ -6,12 +6,13 @@ enum {
     MARGIN_BYTES = 48 * 1024 * 1024,
     MARGIN_SHARE = 16,
     MARGIN_SHARE_MAX = 4,
-    /* Of a message with a subject of its own, about. */
+    /* A message with a subject of its own takes about so much. */
     HEAP_BYTES = 128,
     SAVING_BYTES = 64,
     /* A checkpoint frees at least this share of the margin, and of its own size. */
     WORTH_SHARE = 4,
-    /* Of the margin: even a full server loads such a state, as the snapshot may free memory. */
+    /* Even a full server loads a state that takes this share of the margin, as the snapshot may
+     * free memory. */
     SMALL_STATE_SHARE = 16,
     SEGMENT_SHARE = 24,
     SEGMENT_BYTES_MIN = 4 * 1024 * 1024,

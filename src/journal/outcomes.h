@@ -36,5 +36,5 @@ void outcomes_done(PendingOutcomes *pending);
 
 void outcomes_read_note(OutcomeRuns *runs, const Record *note);
 void outcomes_sort(OutcomeRuns *runs);
-/* Of sorted runs: the last entry of the group that they name; 0 = none. */
+/* The runs are sorted. This returns the last entry of the group that they name, or 0. */
 uint64_t outcomes_last_index(const OutcomeRuns *runs, uint32_t group);

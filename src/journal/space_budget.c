@@ -12,8 +12,8 @@ enum {
     SMALL_STEP_MAX = 4 * MIB,
     STEP_MAX = 64 * MIB,
     SEGMENT_MIN = MIB,
-    /* Of the capacity: what the cleaner works with; what a large segment may add to the reserve;
-       what is kept for late followers. */
+    /* These shares of the capacity are what the cleaner works with, what a large segment may add to
+     * the reserve, and what is kept for late followers. */
     WORKING_SHARE = 64,
     LARGEST_SEGMENT_SHARE = 8,
     RETAINED_SHARE = 10,

@@ -30,7 +30,8 @@ typedef struct SpaceBudget {
     uint64_t merge_free;      /* a merge leaves it */
     uint64_t spare_free;      /* below it the log keeps no more spare segments than it must */
 
-    /* Of spare segments: the room that is left if another program takes all free space. */
+    /* Spare segments hold this much: it is the room that is left if another program takes all free
+     * space. */
     uint64_t allocated;
 
     /* What checkpoints and the largest merge will take of the room. */

@@ -54,7 +54,7 @@ struct StoreMemory {
     AtomicCount unused;      /* memory_trim; 0 unless memory is scarce */
     AtomicCount reusable;    /* as much of that as the need leaves out */
 
-    /* Of all[0]. */
+    /* The timer runs on all[0]. */
     Timer timer;
     bool is_trimming, is_postponing;
     Reminder reminders[];

@@ -34,7 +34,7 @@ typedef struct MemoryRoom {
     uint64_t for_merge; /* up to the level `last` */
 } MemoryRoom;
 MemoryRoom journal_memory_room(const Journal *journal);
-/* The same after a new measurement, if the last is not recent. */
+/* This measures anew first, if the last measurement is not recent. */
 MemoryRoom journal_measure_memory(Journal *journal);
 
 /* --- for journal/ --- */

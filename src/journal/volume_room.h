@@ -4,7 +4,7 @@
 #include "journal/journal.h"
 
 typedef struct VolumeRoom {
-    /* Of live records and index files, at which publishes are refused. At least 1. */
+    /* Publishes are refused when live records and index files reach this. It is at least 1. */
     uint64_t size;
     uint64_t used; /* without the dead records, as cleaning gives their room back */
 } VolumeRoom;

@@ -88,7 +88,8 @@ bool leaf_open_conn(LeafConn *leaf, int fd, ConnCodec *codec, uint64_t write_dea
     return true;
 }
 
-/* The same server, on behalf of the same account there: the older connection is a stale one. */
+/* If one server connects again on behalf of the same account there, the older connection is a stale
+ * one. */
 static void replace_older(LeafConn *leaf) {
     LeafAccount *account = leaf->account;
     if (leaf->name.len == 0 || leaf->remote_account.len == 0)

@@ -61,7 +61,7 @@ void leaf_demand_done(LeafDemand *demand) {
     arena_free(demand->arena);
 }
 
-/* Of its cluster, or without one of itself. */
+/* The shares are those of its cluster, or without a cluster its own. */
 static LeafShares own_shares(const LeafDemand *demand, const LeafConn *to) {
     LeafShares own = {0};
     if (to->cluster.len) {

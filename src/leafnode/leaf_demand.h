@@ -25,7 +25,7 @@ void leaf_demand_init(LeafDemand *demand, const LeafAccount *account, Slice subj
 void leaf_demand_done(LeafDemand *demand);
 uint64_t leaf_demand_heard_by(const LeafDemand *demand, const LeafConn *to);
 
-/* The same rules for one interest: whether to hears of what from wants, */
+/* These apply the same rules to one interest: whether to hears of what from wants, */
 bool leaf_hears_of_leaf(const LeafConn *to, const LeafConn *from, bool is_loop);
 /* or of a subscription that may be of another server of this cluster. */
 bool leaf_hears_of_peer(const LeafConn *to, const Sub *sub);

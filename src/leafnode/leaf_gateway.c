@@ -9,7 +9,8 @@
 enum {
     CLUSTER_END = 11, /* both hashes have six characters */
     SERVER_END = 18,
-    /* Of a connection. Beyond, the oldest goes: its reply follows the interest. */
+    /* A connection has at most so many. Beyond that the oldest goes, and its reply follows the
+     * interest. */
     WAYS_MAX = 4096,
 };
 

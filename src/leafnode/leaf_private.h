@@ -298,7 +298,7 @@ void leaf_log(const LeafConn *leaf, LogLevel level, const char *format, ...)
         if (log_wants(level))                                                                      \
             leaf_log((leaf), (level), __VA_ARGS__);                                                \
     } while (0)
-/* The same for a connection that is not a LeafConn yet. */
+/* This logs for a connection that is not a LeafConn yet. */
 void leaf_log_as(LogLevel level, const Conn *conn, const char *ip, uint16_t port, uint64_t id,
                  const char *format, ...) __attribute__((format(printf, 6, 7)));
 void leaf_handle_loop(LeafConn *leaf, bool tells);

@@ -150,5 +150,5 @@ typedef struct LeafStats {
     uint64_t slow_consumers, stale_connections;
 } LeafStats;
 void leafnodes_stats(const Leafnodes *leafnodes, LeafStats *out);
-/* The same for one account. */
+/* This counts one account alone. */
 void leafnodes_account_stats(const Leafnodes *leafnodes, size_t account, LeafStats *out);

@@ -114,7 +114,7 @@ static void a_stream_may_go_between_steps(void **state) {
     buf_done(&page.body);
 }
 
-/* Of the lines of the finished page that begin so: what follows label must count up from first. */
+/* In the lines of the finished page that begin so, what follows label must count up from first. */
 static unsigned count_series(Slice begin, Slice label, unsigned first) {
     unsigned count = 0;
     while (!is_done)

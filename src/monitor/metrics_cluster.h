@@ -5,7 +5,7 @@
 #include "jetstream/catalog/meta/meta_view.h"
 #include "monitor/metrics_read_replicas.h"
 
-/* Of the replicas of streams on this server. */
+/* These describe the replicas of streams on this server. */
 typedef struct ReplicationStats {
     MetaView meta;
     Diagnosis *diagnosis; /* NULL outside of clusters */

@@ -81,7 +81,7 @@ static void write_route(void *cookie, const LinkInfo *info) {
     json_add_u64(out, "rid", info->id);
     json_add_text(out, "remote_id", info->remote_id);
     json_add_text(out, "remote_name", info->remote_name);
-    /* Of two servers that dial each other, both have solicited the link that stays. */
+    /* If two servers dial each other, both have solicited the link that stays. */
     json_add_bool(out, "did_solicit", info->is_dialled || has_route);
     json_add_bool(out, "is_configured", has_route);
     json_add_text(out, "ip", info->ip);

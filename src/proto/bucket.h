@@ -42,7 +42,7 @@ typedef enum ObjectPart { OBJECT_CHUNK = 'C', OBJECT_META = 'M' } ObjectPart;
 /* Appends "$O.<bucket>.<part>.<tail>". */
 void object_subject_write(Buf *out, Slice bucket, ObjectPart part, Slice tail);
 bool object_subject_is(Slice subject, Slice bucket, ObjectPart part);
-/* Of any bucket. */
+/* The subject may be that of any bucket. */
 bool object_subject_is_chunk(Slice subject);
 
 /* The part of an object's metadata that the server reads. */

@@ -43,7 +43,8 @@ void scan_step(ConfScan *scan);
 /* "Parse error on line 5: '...' (file:5:12)". Returns false. */
 bool scan_fail(ConfScan *scan, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-/* The same, where the text ended within a string, block or array that began in line opened. */
+/* This works like scan_fail, where the text ended within a string, block or array that began in
+ * line opened. */
 bool scan_fail_unclosed(ConfScan *scan, const char *text, const char *what, unsigned opened);
 
 /* The next character as messages show it: UTF-8, "\n" escaped, "EOF". Borrowed until the next call

@@ -4,7 +4,7 @@
 
 #include "base/assert.h"
 
-/* Of deflateInit2: the largest window; 16 more asks for gzip's header and trailer. */
+/* deflateInit2 gets the largest window, and 16 more asks for gzip's header and trailer. */
 enum { WINDOW_BITS = 15 + 16, MEMORY_LEVEL = 8 };
 
 void gzip_write(Buf *out, Slice plain) {

@@ -25,6 +25,6 @@ void header_end(Buf *out);
  * NATS/1.0. The closing CRLF is left out, so that more can be added; call header_end. block may be
  * empty: then just the first line. */
 void header_copy_open(Buf *out, Slice block, bool (*drop)(Slice name, void *cookie), void *cookie);
-/* The same with the status line as it is. */
+/* This keeps the status line as it is. */
 void header_copy_with_status(Buf *out, Slice block, bool (*drop)(Slice name, void *cookie),
                              void *cookie);

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-/* Of libhighwayhash, with key and bytes 0, 1, 2 ... */
+/* libhighwayhash gives these, with key and bytes 0, 1, 2 ... */
 static const struct {
     size_t len;
     uint64_t want;

@@ -15,7 +15,7 @@ static inline void store(void *to, Lanes lanes) {
 }
 
 void highway_mix_wide(Highway *hash, const uint8_t *packets, size_t count) {
-    /* Of each pair of lanes, which byte goes where: zipper in highway.c. */
+    /* This says for each pair of lanes which byte goes where, like zipper in highway.c. */
     const Lanes zipper =
         _mm256_setr_epi8(3, 12, 2, 5, 14, 1, 15, 0, 11, 4, 10, 13, 9, 6, 8, 7, /* first pair */
                          3, 12, 2, 5, 14, 1, 15, 0, 11, 4, 10, 13, 9, 6, 8, 7);

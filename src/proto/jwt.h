@@ -28,7 +28,7 @@ typedef struct Jwt {
  * token, out_error (may be NULL) says why, without any of its bytes; ERR_DENIED: the signature is
  * another's. About 0.2 ms. */
 MUST_CHECK Status jwt_read(Slice token, Arena *arena, Buf *out_error, Jwt *out);
-/* The same without the signature, for a token that jwt_read has accepted before. */
+/* This skips the signature, for a token that jwt_read has accepted before. */
 MUST_CHECK Status jwt_read_again(Slice token, Arena *arena, Buf *out_error, Jwt *out);
 
 /* Appends a token. claims: JSON of all of it, in which "iss" names the key of seed. */

@@ -32,7 +32,7 @@ static inline bool nkey_is_public(Slice text, NkeyKind kind) {
     return nkey_parse_public(text, kind, key) == OK;
 }
 
-/* The same of a secret; the caller overwrites it after use. */
+/* This parses a secret in the same way. The caller overwrites it after use. */
 MUST_CHECK Status nkey_parse_seed(Slice text, NkeyKind kind, uint8_t out_seed[NKEY_BYTES]);
 
 /* Somebody may have put a secret where a public key belongs: such a text is never to be shown. */

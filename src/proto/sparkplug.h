@@ -19,7 +19,7 @@ typedef enum SparkplugKind {
     SPARKPLUG_CERTIFICATE,
 } SparkplugKind;
 
-/* Of a topic that was converted to a subject (mqtt_topic.h). */
+/* The subject is a topic that was converted (mqtt_topic.h). */
 SparkplugKind sparkplug_kind(Slice subject);
 
 /* Appends payload with its timestamp replaced or added; unchanged when it is no protocol buffer. */

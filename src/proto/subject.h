@@ -27,7 +27,7 @@ bool subject_is_subset(Slice inner, Slice outer);
 
 /* True when some literal subject is covered by both. */
 bool subject_overlaps(Slice a, Slice b);
-/* Of two that overlap: appends the pattern that covers just what both do. */
+/* The two patterns overlap. This appends the pattern that covers just what both do. */
 void subject_write_overlap(Buf *out, Slice a, Slice b);
 
 size_t subject_token_count(Slice subject);

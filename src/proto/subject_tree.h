@@ -29,7 +29,8 @@ void subject_tree_add(SubjectTree *tree, Slice pattern, size_t position);
 /* The positions of the patterns for which subject_is_subset(inner, pattern) holds, in ascending
  * order. The caller frees them with vec_done. */
 Positions subject_tree_covering(const SubjectTree *tree, Slice inner);
-/* The same for subject_overlaps. A "*" of other visits every token that the tree has there. */
+/* This works like subject_tree_covering for subject_overlaps. A "*" of other visits every token
+ * that the tree has there. */
 Positions subject_tree_overlapping(const SubjectTree *tree, Slice other);
 
 /* Whether subject_tree_overlapping would find any. */

@@ -23,7 +23,7 @@ void days_to_date(int64_t days, int64_t *year, unsigned *month, unsigned *day);
 /* RFC 3339 with any zone. ERR_SYNTAX. Years 0 .. 9999; what int64 ns cannot hold is clamped. */
 MUST_CHECK Status time_parse(Slice text, int64_t *out_wall_ns);
 
-/* The same; on ERR_SYNTAX appends what Go's decoder says to out_error. */
+/* On ERR_SYNTAX, this also appends what Go's decoder says to out_error. */
 MUST_CHECK Status time_parse_explained(Slice text, int64_t *out_wall_ns, Buf *out_error);
 
 /* Go's Duration.String: "1m30s", "1.5s", "300ms", "0s". */

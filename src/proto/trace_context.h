@@ -5,7 +5,7 @@
 #include "base/buf.h"
 #include "base/slice.h"
 
-/* Of the value of a traceparent header. */
+/* The value is that of a traceparent header. */
 bool trace_context_is_parent_sampled(Slice value);
 
 /* If the block says that its request is sampled, appends the headers of that system as a JSON

@@ -40,7 +40,7 @@ struct WebSocket {
     size_t late_at; /* so much of it was */
     bool is_behind;
 
-    /* Of a compressed message: its bytes are inflated as they come. */
+    /* The bytes of a compressed message are inflated as they come. */
     z_stream *inflater;
     size_t inflated_left;
     bool is_inflating, is_last_part, is_tail; /* the inflater has input */

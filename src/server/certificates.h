@@ -25,5 +25,5 @@ void certificates_each(const Options *options, void (*each)(void *cookie, const 
 /* "certificate server.pem ends in 6 days", of those that have 30 days at most; empty: there is
  * none. */
 void certificates_write_warning(const Options *options, Buf *out);
-/* The same as findings. */
+/* This reports those certificates as findings. */
 void certificates_add_findings(const Options *options, OwnCheck *check);

@@ -60,7 +60,7 @@ void server_want_account(void *cookie, Worker *here, Slice account) {
     post_ask(cookie, here, 0, account, want_arrives);
 }
 
-/* The same of a leafnode, whose number comes along as the connection's. */
+/* This retries a leafnode, whose number comes along as the connection's. */
 static void on_found_for_leaf(void *cookie, Slice account, Slice error) {
     AskMail *ask = cookie;
     (void)account, (void)error;

@@ -245,7 +245,7 @@ HttpConsole server_console(Server *server);
 /* Listens for WebSockets where the options say so, before any client is accepted. */
 MUST_CHECK Status server_open_websocket(Server *server);
 
-/* The same for MQTT. */
+/* This listens for MQTT in the same way. */
 MUST_CHECK Status server_open_mqtt(Server *server);
 /* Takes fd, and codec: that of a WebSocket, or NULL. */
 void server_accept_mqtt(Server *server, int fd, ConnCodec *codec);
@@ -253,7 +253,7 @@ void server_accept_mqtt(Server *server, int fd, ConnCodec *codec);
 void server_configure_mqtt(Server *server, const Reloaded *reloaded);
 void server_close_mqtt_door(Server *server);
 
-/* The same three for S3. */
+/* These three do for S3 what those above do for MQTT. */
 MUST_CHECK Status server_open_s3(Server *server);
 void server_configure_s3(Server *server, const Reloaded *reloaded);
 void server_close_s3_listener(Server *server);
@@ -284,7 +284,8 @@ void server_add_cluster_accounts(const Server *server);
 void server_leave_cluster(Server *server);
 /* Where clients reach this server; in arena. */
 void server_own_urls(const Server *server, Arena *arena, UrlLists *out);
-/* The same of all servers of the cluster, into facts.urls. True when they have changed. */
+/* This gathers the addresses of all servers of the cluster into facts.urls. It returns true when
+ * they have changed. */
 bool server_gather_urls(Server *server);
 /* Warns if clients are told an address that the certificate does not cover. */
 void server_check_advertised(const Server *server);

@@ -106,7 +106,7 @@ static Status take_over(Server *server, Takeover *takeover, const TakeoverFindin
     return status;
 }
 
-/* Of a folder that cannot be listed, nobody knows whose it is. */
+/* If a folder cannot be listed, nobody knows whose it is. */
 static void warn_of_streams_beside(const NatsStore *store) {
     bool has_streams = false;
     for (size_t i = 0; i < store->streams.len; i++) {

@@ -29,7 +29,7 @@ static void add_address(void *cookie, Slice host) {
     buf_done(&url);
 }
 
-/* Of a port; 0: it is closed. */
+/* A port of 0 is closed. */
 static void add_door(UrlList *list, Slice host, uint16_t port, Slice advertise) {
     list->port = port;
     if (port == 0)

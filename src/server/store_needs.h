@@ -11,5 +11,6 @@
  * each segment. */
 MUST_CHECK Status store_needs_check(const char *dir, Slice key, const Cipher *cipher,
                                     const StoreVisitor *visit, StoreCheck *check);
-/* Of the payload of the catalog's entries 8 and 50, {"group":N,...}. 0: it names none. */
+/* The JSON is the payload of the catalog's entries 8 and 50, {"group":N,...}. The result is 0 if it
+ * names no group. */
 uint32_t store_needs_group_of(Slice json);

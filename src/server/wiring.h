@@ -29,8 +29,8 @@ void wiring_jetstream_options(const Options *options, const ServerFacts *facts, 
 /* Where the account hears of messages with a traceparent. */
 void wiring_trace(Account *account, const AccountOptions *options);
 
-/* Of one account, for a server of that cluster (empty: none); owned by the caller, as
- * account_set_mappings takes them. NULL without any. */
+/* These are the mappings of one account, for a server of that cluster (empty: none). The caller
+ * owns them, as account_set_mappings takes them. The result is NULL without any. */
 Mapping **wiring_mappings(const AccountOptions *account, Slice cluster);
 
 typedef struct ImportSpecs {

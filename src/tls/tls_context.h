@@ -19,7 +19,7 @@ MUST_CHECK Status tls_context_new(const TlsOptions *options, Buf *out_error,
 TlsContext *tls_context_ref(TlsContext *context);
 void tls_context_unref(TlsContext *context);
 
-/* The same for a listener that asks for no client certificate: monitoring. */
+/* This makes the context of a listener that asks for no client certificate, as monitoring does. */
 MUST_CHECK Status tls_context_without_verify(const TlsOptions *options, Buf *out_error,
                                              TlsContext **out_context);
 
@@ -35,11 +35,11 @@ bool tls_context_is_insecure(const TlsContext *context);
 /* Whether the key of the other side is among the pinned ones, if there are any. cert may be NULL.
  */
 bool tls_context_accepts_key(const TlsContext *context, struct x509_st *cert);
-/* The same by the hash of the key (tls_peer_key). context may be NULL: then none is pinned. */
+/* This decides by the hash of the key (tls_peer_key). If context is NULL, none is pinned. */
 bool tls_context_accepts_hash(const TlsContext *context, const char *hash);
 bool tls_context_has_pins(const TlsContext *context);
 
-/* Of the certificate that ends first. */
+/* This describes the certificate that ends first. */
 typedef struct TlsTerm {
     int64_t ends_ns; /* wall; 0 = there is none */
     Slice file;      /* of the context */

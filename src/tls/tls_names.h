@@ -17,7 +17,7 @@ void tls_write_issuer(X509 *cert, Buf *out);
 /* SHA-256 in hex, of the public key with its kind, and of the certificate. */
 void tls_hash_key(X509 *cert, char out[65]);
 void tls_hash_cert(X509 *cert, char out[65]);
-/* Of the key of the other side; empty when it has shown none. */
+/* This writes the hash of the other side's key, which is empty when it has shown none. */
 void tls_peer_key(const ConnCodec *codec, char out[65]);
 /* False: the context pins keys, and not that of the other side. A handshake checks the pins of the
  * context that it began with, which a reload may have replaced since. */
@@ -55,6 +55,6 @@ bool tls_peer_has_host(const ConnCodec *codec, Slice host);
 /* "CN=a, O=b" with the escapes of RFC 4514. False: it is no such name. Borrows or takes from
  * arena. */
 bool tls_parse_name(Slice text, Arena *arena, TlsDistinguishedName *out);
-/* The same parts; in the same order unless in_any_order. */
+/* Equal names have the same parts, and in the same order unless in_any_order is set. */
 bool tls_name_equal(const TlsDistinguishedName *a, const TlsDistinguishedName *b,
                     bool in_any_order);

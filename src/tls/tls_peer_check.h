@@ -34,5 +34,5 @@ struct TlsPeerCheck {
 void tls_context_set_judge(TlsContext *context, const TlsPeerJudge *judge);
 /* On the judge's home. Takes check. */
 void tls_peer_check_answer(TlsPeerCheck *check, bool is_accepted);
-/* Of one that was not answered, after workers_join. */
+/* This frees a check that was not answered, after workers_join. */
 void tls_peer_check_free(TlsPeerCheck *check);

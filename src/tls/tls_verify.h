@@ -13,7 +13,7 @@
 bool tls_cert_has_host(X509 *cert, Slice host);
 
 struct TlsContext;
-/* The same for any of the context's own certificates. */
+/* This asks that of any of the context's own certificates. */
 bool tls_context_has_host(const struct TlsContext *context, Slice host);
 
 /* In place of X509_verify_cert during a handshake. A server's certificate must also have one of

@@ -321,7 +321,7 @@ ssize_t pwritev64(int fd, const struct iovec *parts, int count, off_t offset) {
     return done;
 }
 
-/* Of OP_DURABLE rules only errors and waits have a meaning: the flag is refused. */
+/* Only the errors and waits of OP_DURABLE rules have a meaning: the flag is refused. */
 static ssize_t write_durably(int fd, const struct iovec *parts, int count, off_t offset) {
     char path[PATH_MAX];
     const Rule *rule = meet(OP_DURABLE, path_of(fd, path, sizeof path));

@@ -39,7 +39,7 @@ extern World world;
 /* An empty disk; options may be changed before world_open. */
 void world_new(void);
 void world_open(void);
-/* The same without the first steps. */
+/* This leaves out the first steps. */
 void world_open_still(void);
 /* Stops and frees all but the disk. */
 void world_close(void);
@@ -62,7 +62,7 @@ Stream *world_find_stream(const char *name);
  * simulated second. Borrowed until world_done. */
 const char *world_ask(const char *subject, const char *body);
 const char *world_ask_with(const char *subject, const char *headers, const char *body);
-/* The same from another account, by index. */
+/* This asks from another account, by index. */
 const char *world_ask_as(size_t account, const char *subject, const char *body);
 /* world_ask, which must bring JSON without an error. */
 void world_succeed(const char *subject, const char *body);

@@ -64,7 +64,7 @@ Consumer *rig_consumer(Rig *rig, const char *name);
 void rig_pull(Rig *rig, const char *name, const char *inbox, const char *body);
 /* reply may be "". False: 503. */
 bool rig_ack(Rig *rig, const char *name, const char *tokens, const char *body, const char *reply);
-/* The same, but its turn has not ended yet. */
+/* This works like rig_ack, but its turn has not ended yet. */
 bool rig_collect_ack(Rig *rig, const char *name, const char *tokens, const char *body,
                      const char *reply);
 void rig_flow_reply(Rig *rig, const char *name, const char *headers);

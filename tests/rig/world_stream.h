@@ -59,7 +59,7 @@ extern Script script;
 /* With a new world. */
 void script_begin(void);
 void script_end(void);
-/* The same as a test's setup and teardown. */
+/* These do that as a test's setup and teardown. */
 int script_setup(void **state);
 int script_teardown(void **state);
 

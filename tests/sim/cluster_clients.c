@@ -527,7 +527,7 @@ static uint64_t term_of(const Stream *stream, const Book *book) {
                : 0;
 }
 
-/* Of the replica that answers for that server. */
+/* The term is that of the replica that answers for that server. */
 static uint64_t term_at(unsigned n, const Book *book) {
     const Stream *stream = server_stream(n, book->name);
     if (!stream)

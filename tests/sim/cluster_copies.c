@@ -14,7 +14,7 @@ static const JournalGroup *group_on(unsigned n, const Book *book) {
     return stream && ledger_book_of(stream) == book ? &stream->group : NULL;
 }
 
-/* Of the replica that has applied most; zero if there is none. */
+/* The status is that of the replica that has applied most, and zero if there is none. */
 static ReplicaStatus newest_status(const Book *book) {
     ReplicaStatus newest = {0}, status;
     for (unsigned n = 0; n < world.count; n++) {

@@ -17,7 +17,7 @@ void damage_on_start(unsigned n);
 /* A replica is stopped after a warning. Fails the seed unless a server that had lost data has gone
  * on without a peer. */
 void damage_check_warning(uint32_t group);
-/* Of the machine whose turn it is. */
+/* The line comes from the machine whose turn it is. */
 void damage_on_log_line(const char *event, const char *facts);
 
 /* The server is down. Some of its files rot, are cut short or are gone. */

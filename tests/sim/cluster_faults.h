@@ -18,8 +18,8 @@ void fault_move_away(unsigned n, unsigned round_trip_ms);
 void fault_set_clock(unsigned n, int64_t seconds);
 /* Its files are copied, all at one moment. */
 void fault_back_up(unsigned n);
-/* Of a server that is down: the files are copied back; its disk is as it was then, so that no file
- * shows it; it gets an empty disk; a sector of its log is overwritten. */
+/* These happen to a server that is down: the files are copied back; its disk is as it was then, so
+ * that no file shows it; it gets an empty disk; a sector of its log is overwritten. */
 void fault_restore(unsigned n);
 void fault_roll_back(unsigned n);
 void fault_wipe(unsigned n);

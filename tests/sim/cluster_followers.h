@@ -7,5 +7,5 @@
  * the ledger goes back for the origin. */
 void follower_note_rollback(Book *book, const Stream *survivor, uint64_t origin_last_seq);
 bool follower_has_seen_rollback(const Book *book);
-/* Of its replica on server n, if there is one. The origin is audited. */
+/* This audits its replica on server n, if there is one. The origin is audited. */
 void follower_audit_rollback(unsigned n, const Book *book);

@@ -237,7 +237,7 @@ static void unsynced_server_restarts_without_loss(void) {
 
 /* ---- rescues ---- */
 
-/* Of its last entry. */
+/* The term is that of its last entry. */
 static uint64_t meta_term(unsigned n) {
     const Replica *seat = catalog_group(world.servers[n].all[0]->jetstream->catalog)->replica;
     return replica_tail_term(&seat->tail, replica_tail_last(&seat->tail));

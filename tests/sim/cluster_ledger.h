@@ -104,9 +104,9 @@ Value *ledger_value_of(Slice subject, Slice payload);
 /* The value with that payload and subject; NULL: none so far. */
 Value *ledger_find_equal(const Value *original, unsigned book_number, unsigned key);
 
-/* Of a BOOK_COUNTER. text has the total as a member "val". */
+/* The book is a BOOK_COUNTER, and text has the total as a member "val". */
 void ledger_note_total(Book *book, uint64_t seq, Slice text);
-/* Of a stream that jumps: no other write may ever get that sequence. */
+/* In a stream that jumps, no other write may ever get that sequence. */
 void ledger_note_acknowledged(Book *book, uint64_t seq, void *write);
 void ledger_note_refused(Value *value);
 /* What was confirmed so far may be lost. */

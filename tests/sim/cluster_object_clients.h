@@ -33,7 +33,7 @@ ObjectRequest *objects_create_bucket(unsigned via);
 ObjectRequest *objects_tag_bucket(unsigned via, const char *tags);
 ObjectRequest *objects_configure_bucket(unsigned via, BucketSetting setting, const char *value);
 ObjectRequest *objects_read_bucket(unsigned via);
-/* Of one of those five. */
+/* The request is one of those five. */
 const BucketOp *objects_bucket_op(const ObjectRequest *request);
 
 /* Runs the world until the answer comes; fails if none does. */
@@ -71,7 +71,7 @@ void objects_use_version(unsigned via, unsigned key);
 /* Each write has made one version at most. Each acknowledged one is listed and whole, unless it
  * may have been removed. Returns how many are listed. */
 size_t objects_audit_versions(void);
-/* Of the versions of that audit. */
+/* This counts the chunks of the versions of that audit. */
 uint64_t objects_needed_chunks(void);
 /* From now on lifecycle rules may remove any version, and add delete markers. */
 void objects_allow_expiry(void);

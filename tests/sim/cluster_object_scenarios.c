@@ -35,7 +35,8 @@ static void send_requests(Use *use) {
     } while (pick(2));
 }
 
-/* Of one or two servers, and for so long that requests are given up and others follow them. */
+/* An outage hits one or two servers, and lasts so long that requests are given up and others follow
+ * them. */
 static void run_outage(Use *use, unsigned fault_kinds) {
     for (unsigned count = 1 + pick(2); count > 0; count--) {
         const unsigned n = pick(world.count);
@@ -433,7 +434,8 @@ static void on_creation(StreamRequest *request, ApiError error) {
     has_creation_succeeded = !api_failed(error);
 }
 
-/* The same for an application's first request, which creates its bucket although that exists. */
+/* An application's first request, which creates its bucket although that exists, overtakes its
+ * inbox too. */
 static void repeated_creation_overtakes_its_inbox(void) {
     const unsigned lane = account_lane(LIT("$G"));
     StreamRequest request = {.done = on_creation};

@@ -9,8 +9,8 @@ enum { EAST, WEST, SOUTH, REGIONS };
 /* Before world_begin. layout: the first letter of each server's cluster, as in "eeeww". The
  * gateways of each server name all other clusters. */
 void regions_lay_out(const char *layout);
-/* The same with five servers, by the seed; the clusters may be far apart. needs_four: in one
- * cluster, for three voters and a spare. */
+/* This lays out five servers by the seed, and the clusters may be far apart. With needs_four, one
+ * cluster has enough for three voters and a spare. */
 void regions_choose(bool needs_four);
 /* At its next start, server n is in that cluster. */
 void regions_assign(unsigned n, unsigned region);

@@ -55,7 +55,7 @@ static void dropped_block_costs_no_time_when_all_return(void) {
     cluster_finish();
 }
 
-/* Of the three that have acknowledged a write, one is among the others that are up. */
+/* One of the three that have acknowledged a write is among the others that are up. */
 static void dropped_block_costs_no_time_with_four_of_five(void) {
     world_begin(5);
     watch_until_settled(SETTLE_MS);

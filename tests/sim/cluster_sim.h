@@ -21,7 +21,7 @@ void cluster_run_sudden_rescue(void);
 void cluster_run_majority_failure(void);
 /* Another: the clients of cluster_object_clients.h, under the faults that lose nothing. */
 void cluster_run_objects(void);
-/* The same with versioning and lifecycle rules. */
+/* This run adds versioning and lifecycle rules. */
 void cluster_run_versions(void);
 /* Another: planned and forced failovers between two regions (cluster_failover.h). */
 void cluster_run_failovers(void);

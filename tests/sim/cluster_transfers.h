@@ -28,12 +28,12 @@ void transfers_do_anything(unsigned via, Book *bucket);
 bool transfer_is_answered(const Transfer *transfer);
 /* Runs the world until the answer comes. Its err_code or status, or 0; UINT64_MAX: none in 5 s. */
 uint64_t transfer_wait(const Transfer *transfer);
-/* Of a read that is answered: the number of transfers that the account has had. */
+/* The read must be answered. This returns the number of transfers that the account has had. */
 uint64_t transfer_count_read(const Transfer *read);
 
 /* A stream has lost entries, which may have split transactions. All begin with new accounts. */
 void transfers_forget(void);
-/* Of a settled cluster: the sum of each pair is 0, and it takes another transfer. */
+/* In a settled cluster, the sum of each pair is 0, and it takes another transfer. */
 void transfers_audit(void);
 
 /* False: it is no answer to a request of these. */

@@ -21,7 +21,7 @@ bool watch_is_quiet(unsigned n, const Book *book);
 /* Runs until all streams are led, have their replicas, and these are equal and quiet. No
  * write waits in a leader then: the audit takes what is confirmed for applied by every replica. */
 void watch_until_settled(uint64_t ms_max);
-/* Of a settled cluster: each replica has what the ledger says, byte for byte; each server takes
+/* In a settled cluster, each replica has what the ledger says, byte for byte; each server takes
  * writes and reads; consumers deliver all that was not acknowledged. */
 void watch_audit(void);
 /* The value at *seq on server n, or else the next one, whose sequence *seq is then. NULL: none. */

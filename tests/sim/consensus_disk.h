@@ -57,7 +57,7 @@ typedef struct ConsensusDisk {
 
 void consensus_disk_done(ConsensusDisk *disk);
 void consensus_disk_push(ConsensusDisk *disk, const LogItem *item);
-/* Of what is not durable only the first `kept` items are there. */
+/* Only the first `kept` items of what is not durable are there. */
 void consensus_disk_crash(ConsensusDisk *disk, size_t kept);
 
 LogPosition place_of_item(size_t item);

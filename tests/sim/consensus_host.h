@@ -75,7 +75,7 @@ struct ConsensusHost {
 
 /* Opens what the disk has. False: it is damaged. */
 bool host_start(ConsensusHost *host);
-/* Of what is not durable, `kept` items are there all the same. */
+/* `kept` items of what is not durable are there all the same. */
 void host_crash(ConsensusHost *host, size_t kept);
 void host_done(ConsensusHost *host);
 

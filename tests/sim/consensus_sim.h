@@ -7,7 +7,7 @@
 
 /* False: *out_problem says what went wrong. */
 bool consensus_seed(uint64_t seed, bool is_telling, char *out_problem, size_t problem_size);
-/* The same with three or five voters, of which one at a time loses its last entries. */
+/* This runs three or five voters, of which one at a time loses its last entries. */
 bool consensus_restart_seed(uint64_t seed, bool is_telling, char *out_problem, size_t problem_size);
 
 /* Runs in which a rule of the log, read loosely, loses or falsifies something, or stands still. */

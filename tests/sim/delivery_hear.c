@@ -32,7 +32,7 @@ static void show(char *to, size_t size, const ModelEvent *event) {
                    event->status ? event->status : "");
 }
 
-/* Of consumer c; false: it is none of those that the model knows. */
+/* The event is one of consumer c. False means that it is none of those that the model knows. */
 static bool read_event(const SimMsg *msg, ModelEvent *out_event) {
     ModelEvent event = {0};
     unsigned long long seq, deliveries, dseq, pending;

@@ -115,7 +115,7 @@ uint64_t model_next_due(const ModelConsumer *consumer, ModelNow now);
 
 /* ---- what happens ---- */
 void model_publish(Model *model, unsigned subject, uint32_t number);
-/* Of consumer c: the message is gone. */
+/* The message is gone for consumer c. */
 void model_remove(Model *model, unsigned c, uint64_t seq);
 void model_purge(Model *model, unsigned c);
 void model_request(Model *model, unsigned c, const Request *request, bool is_pin_known,

@@ -27,9 +27,9 @@ bool disk_sim_is_stopped(void);
 /* The n-th write or sync from now fails, once, with ERR_IO. 0 = never. */
 void disk_sim_fail_after(uint64_t calls);
 
-/* The same for `count` calls from the n-th on, names included: a device that fails for a while. Of
+/* This fails `count` calls from the n-th on, names included, as a device that fails for a while. Of
  * what a failed sync was to bring to disk any part may be there, may still come, or never does, and
- * what the system has in memory may look as if it were. calls 0: it works. */
+ * what the system has in memory may look as if it were. With calls 0, the disk works. */
 void disk_sim_fail_for(uint64_t calls, uint64_t count);
 
 /* The process is dead from now on: as after the last call of disk_sim_stop_after. */
@@ -64,7 +64,7 @@ enum { DISK_SIM_FLIPS = 16 };
 bool disk_sim_flip(const char *path, uint64_t offset, unsigned which);
 /* Replaces a file's bytes (made when absent), synced. */
 void disk_sim_put(const char *path, const void *bytes, uint64_t len);
-/* Of a file that exists; to read or to set. */
+/* The file must exist. The caller may read or set the time. */
 uint64_t *disk_sim_birth_ns(const char *path);
 /* Borrowed until the next call; NULL when there is no such file. */
 const char *disk_sim_bytes(const char *path, uint64_t *out_len);

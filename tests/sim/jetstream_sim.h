@@ -59,14 +59,14 @@ bool sim_is_erasing(void);
 void sim_tell(const char *subject, const char *reply, const char *headers, const char *payload);
 /* Turns and commits until nothing happens any more, jobs of offload among them. */
 void sim_run(void);
-/* The same, but jobs may be left for later. */
+/* This works like sim_run, but jobs may be left for later. */
 void sim_run_some(void);
 /* Publishes with reply "_INBOX.x" and runs until the answer came; NULL when there is none. Jobs may
  * be left for later. Borrowed until the next call. */
 const SimMsg *sim_ask(const char *subject, const char *headers, const char *payload);
 /* The next message that came since it was last asked for; NULL when there is none. */
 const SimMsg *sim_next(void);
-/* The same of what came for "_INBOX.w0" and "_INBOX.w1": watcher says which. */
+/* This returns what came for "_INBOX.w0" and "_INBOX.w1", and watcher says which. */
 const SimMsg *sim_next_watched(void);
 /* Somebody listens on "bind.<n>", or not any more; nobody does after a start. */
 void sim_listen(unsigned n, bool is_heard);

@@ -21,7 +21,7 @@ void link_sim_leave(void);
 /* The machine whose turn it is takes what has arrived, some of it or all (rand NULL). False: there
  * was nothing. */
 bool link_sim_run(Rand *rand);
-/* The same for the links of one worker. */
+/* This runs only the links of one worker. */
 bool link_sim_run_worker(Worker *worker, Rand *rand);
 /* False: that would find nothing. */
 bool link_sim_has_input(const Worker *worker);
@@ -50,5 +50,5 @@ bool link_sim_is_wide(void);
 void link_sim_set_time(uint64_t now_ms);
 /* When the next frame arrives or handshake ends; UINT64_MAX: none is under way. */
 uint64_t link_sim_next_ms(void);
-/* Of the machine whose turn it is: a handshake runs. */
+/* A handshake runs on the machine whose turn it is. */
 bool link_sim_is_connecting(void);

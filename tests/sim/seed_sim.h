@@ -10,7 +10,7 @@
  * printed. False: *out_problem says what is wrong with the server. */
 bool seed_run(uint64_t seed, bool is_telling, void (*run)(void), char *out_problem,
               size_t problem_size);
-/* The same in a process of its own, so that a server that crashes or loops fails one seed. */
+/* This runs it in a process of its own, so that a server that crashes or loops fails one seed. */
 bool seed_run_apart(uint64_t seed, bool is_telling, void (*run)(void), char *out_problem,
                     size_t problem_size);
 

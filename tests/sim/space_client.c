@@ -40,7 +40,7 @@ static struct {
     OnRefusal on_refusal;
     const char *rule;
     char *noise;
-    /* Of ask(). */
+    /* ask() uses these. */
     uint64_t asked;
     bool has_answer;
     Buf headers, answer;

@@ -44,7 +44,7 @@ void client_limit_stream(unsigned stream, uint64_t seq);
 void client_forget(unsigned stream, uint64_t seq);
 /* Deletes it, and creates it again. */
 void client_replace_stream(unsigned stream);
-/* Of its last acknowledged put. 0: it has no value. */
+/* This is the sequence of its last acknowledged put, or 0 if it has no value. */
 uint64_t client_seq(unsigned key);
 /* The server that leads "S0", which has a leader. */
 unsigned client_leader(void);

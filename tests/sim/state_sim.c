@@ -33,9 +33,8 @@ static void write_messages(Stream *stream, Buf *out) {
     }
 }
 
-/* Of the floor's two numbers the stream's may be anywhere in the gap before the next message that
- * is pending: that depends on whether this was delivered before the entry of the ack was applied.
- */
+/* The floor's stream sequence may be anywhere in the gap before the next message that is pending:
+ * that depends on whether this was delivered before the entry of the ack was applied. */
 static void write_consumer(const Consumer *consumer, Buf *out) {
     const Acks *acks = consumer->acks;
     const SeqPair *delivered = &consumer->delivered,

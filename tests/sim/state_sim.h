@@ -3,7 +3,7 @@
  * that made them. */
 #pragma once
 
-/* Of the server that is open, when nothing is on its way: what it has now is to be found again. */
+/* Call this on the open server when nothing is on its way: what it has now is to be found again. */
 void state_sim_note(void);
 /* A server was opened, and has done nothing yet. Fails the seed when the state is another one than
  * was noted, which is forgotten. */

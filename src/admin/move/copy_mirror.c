@@ -8,7 +8,8 @@
 
 /* A mirror that gains nothing for so long is given up. */
 #define STALL_NS ((uint64_t)60 * NS_PER_S)
-/* The same when it says that it has no lag: the old stream's newest messages may be deleted. */
+/* This shorter limit holds when the mirror says that it has no lag: the old stream's newest
+ * messages may be deleted. */
 #define IDLE_NS     ((uint64_t)3 * NS_PER_S)
 #define PROGRESS_NS ((uint64_t)5 * NS_PER_S)
 

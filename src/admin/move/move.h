@@ -55,16 +55,16 @@ bool mirror_begin(const Move *move);
 bool mirror_finish(const Move *move);
 
 /* move_consumers.c */
-/* Of the old side; gives what is being worked on a moment to be acknowledged. */
+/* This acts on the old side, and gives what is being worked on a moment to be acknowledged. */
 bool consumers_pause(const Move *move);
 /* Whether consumers_copy can put each one where it is now. */
 bool consumers_can_copy(const Move *move);
 /* For a mirror: makes them on the new side, paused, behind their ack floors. */
 bool consumers_copy(const Move *move);
-/* Of a restored stream: all of them can go on at the new side. */
+/* It returns true if all consumers of a restored stream can go on at the new side. */
 bool consumers_check(const Move *move);
-/* Of a restored stream: makes those that the snapshot has left out, and puts those back where they
- * began that it has put before that. */
+/* After a restore, this makes the consumers that the snapshot has left out. Those that the snapshot
+ * has put before their start go back to where they began. */
 bool consumers_complete(const Move *move);
 /* Those that a move has paused. */
 bool consumers_resume(const Move *move, Side *side);

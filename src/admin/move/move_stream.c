@@ -149,7 +149,7 @@ static bool make_configs(Move *move, const json_t *from) {
     return place(move, from);
 }
 
-/* Of release 0.3 or later, which brought versions and stored keys. */
+/* Only release 0.3 or later counts, which brought versions and stored keys. */
 static bool is_holdwater(Side *side) {
     enum { CODE_KEYS_NEED_SYSTEM_ACCOUNT = 19300 };
 

@@ -10,7 +10,7 @@ typedef struct KeySet {
 
 /* Copies key. False: it was there already. */
 bool key_set_add(KeySet *set, Slice key);
-/* Of a set that is not empty. Borrowed until it is dropped. */
+/* The set must not be empty. The key is borrowed until it is dropped. */
 Slice key_set_first(const KeySet *set);
 void key_set_drop_first(KeySet *set);
 void key_set_clear(KeySet *set);

@@ -13,8 +13,8 @@
 
 enum {
     IN_FLIGHT_BYTES_MAX = 2 * 1024 * 1024, /* a ping waits behind them */
-    /* Of the server's max_control_line and max_payload, what a request needs besides key and value.
-     */
+    /* The reserves are what a request needs of the server's max_control_line and max_payload
+     * besides key and value. */
     LINE_BYTES = 4096,
     LINE_RESERVE_BYTES = 128,
     HEADER_RESERVE_BYTES = 200,

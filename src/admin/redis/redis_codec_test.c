@@ -27,7 +27,7 @@ static void keys_are_encoded_as_documented(void **state) {
     buf_done(&out);
 }
 
-/* Of all texts of up to six of the characters that matter. */
+/* The test tries all texts of up to six of the characters that matter. */
 static void each_key_has_one_kv_key_and_the_reverse(void **state) {
     static const char letters[] = "=3D2E:.";
     enum { LETTERS = sizeof letters - 1, TEXTS = 137257 };

@@ -31,9 +31,11 @@ void redis_send(RedisLink *link, const char *format, ...);
 void redis_send_words(RedisLink *link, const Slice *words, size_t count);
 /* The caller owns the reply, which may be an error. NULL: the link has failed. */
 redisReply *redis_read(RedisLink *link);
-/* The same for a reply that must have that type. what: the command, for the error's text. */
+/* This works like redis_read for a reply that must have that type. The error's text names `what`,
+ * the command. */
 redisReply *redis_read_as(RedisLink *link, int type, const char *what);
-/* The same for a command that the server may not know or permit: only such an error is returned. */
+/* This reads the reply to a command that the server may not know or permit. Only such an error is
+ * returned. */
 redisReply *redis_read_optional(RedisLink *link, const char *what);
 /* Describes a failure that a new attempt may not meet, and returns false. */
 bool redis_fail(RedisLink *link, const char *format, ...) __attribute__((format(printf, 2, 3)));
@@ -46,7 +48,7 @@ static inline Slice reply_text(const redisReply *reply) {
     return reply->str ? slice_from(reply->str, reply->len) : (Slice){0};
 }
 
-/* Of an array of names and values in turn. Empty: absent. */
+/* The reply is an array of names and values in turn. The result is empty if the name is absent. */
 Slice reply_member(const redisReply *reply, const char *name);
 
 static inline void reply_release(redisReply **reply) {

@@ -22,7 +22,8 @@ static const RedisType TYPES[] = {
 enum { PTTL_NEVER = -1, PTTL_ABSENT = -2 };
 
 enum {
-    /* Of the replies that are asked for at a time. A larger value is asked for alone. */
+    /* The window bounds the replies that are asked for at a time. A larger value is asked for
+     * alone. */
     WINDOW_BYTES_MIN = 16 * 1024,
     WINDOW_BYTES_MAX = 256 * 1024,
     FRAMING_BYTES = 32, /* of a reply, or of a member in it */

@@ -158,7 +158,7 @@ bool slot_map_equal(const SlotMap *a, const SlotMap *b) {
     return true;
 }
 
-/* Of a key with a hash tag, only that counts: what the first braces enclose, unless empty. */
+/* If a key has a hash tag, only that counts: what the first braces enclose, unless it is empty. */
 unsigned redis_key_slot(Slice key) {
     const size_t brace = slice_find(key, '{');
 

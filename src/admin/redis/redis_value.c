@@ -16,7 +16,7 @@ static void write_item(Buf *out, Slice item) {
     buf_append_lit(out, "\"}");
 }
 
-/* Of single items, or of pairs by their first. */
+/* This orders single items, or pairs by their first. */
 static int compare(const void *a, const void *b) {
     return slice_compare(*(const Slice *)a, *(const Slice *)b);
 }

@@ -140,7 +140,7 @@ static RepairEnd give_up_stream(Repair *repair) {
     return end;
 }
 
-/* The same request removes a member, and the view lists only those. */
+/* The request for a lost server also removes a member, and the view lists only those. */
 static RepairEnd give_up_server(Repair *repair) {
     const char *name = flag_text(repair->arguments, "lost-server");
     Side *side = &repair->admin.side;

@@ -49,7 +49,7 @@ bool repair_await_stream(Repair *repair, const char *stream);
 bool repair_connect_to_cluster(Repair *repair);
 /* Replaces the view, by that of the meta leader if it answers: others may lag behind a request. */
 bool repair_look(Repair *repair);
-/* The same after a pause, for loops. It rides out failures for REPAIR_STUCK_MS. */
+/* This looks after a pause, for loops. It rides out failures for REPAIR_STUCK_MS. */
 bool repair_look_again(Repair *repair);
 /* A system request to one of the view's servers. The caller owns the answer; NULL: none. */
 json_t *repair_ask_server(Repair *repair, const char *name, const char *verb);
@@ -61,13 +61,13 @@ json_t *view_list(const json_t *view, const char *list);
 json_t *view_server(const json_t *view, const char *name);
 /* In "streams" or "moves". */
 json_t *view_find(const json_t *view, const char *list, const char *account, const char *stream);
-/* Of a stream in the view: a server in that state. */
+/* The stream is an entry of the view. The result is one of its awaited servers in that state. */
 const char *view_awaited_server(const json_t *stream, const char *state);
 
-/* Of an entry of "moves": it has a leader, and no server that it needs is away. */
+/* An entry of "moves" can go on if it has a leader, and no server that it needs is away. */
 bool view_move_can_go_on(const json_t *view, const json_t *move);
 bool view_has_leader(const json_t *view);
-/* Of a server or a stream. */
+/* The entry is a server or a stream. */
 bool view_state_is(const json_t *entry, const char *state);
 /* Fails with the names of the servers. */
 RepairEnd repair_fail_without_server(Repair *repair, const char *name);

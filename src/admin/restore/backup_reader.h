@@ -15,7 +15,8 @@ typedef struct BackupReader {
     Buf bytes;    /* of the last entry */
 } BackupReader;
 
-/* Of a stream's archive. The name is empty at its end; seq is 0 unless it is a message. */
+/* This is one entry of a stream's archive. The name is empty at its end; seq is 0 unless it is a
+ * message. */
 typedef struct BackupEntry {
     Slice name, headers, payload;
     int64_t time_ns;

@@ -12,7 +12,7 @@
 #include "proto/subject.h"
 #include "proto/timefmt.h"
 
-/* Of the old values in memory. With more the command fails before it writes. */
+/* This bounds the old values in memory. With more, the command fails before it writes. */
 enum { KEPT_BYTES_MAX = 1024 * 1024 * 1024 };
 
 static bool has_header(Slice headers, Slice name) {

@@ -49,7 +49,7 @@ void stream_rename_done(StreamRename *rename) {
     buf_done(&rename->payload);
 }
 
-/* Of any bucket, since a mirror has the subjects of its origin. */
+/* The subject may be that of any bucket, since a mirror has the subjects of its origin. */
 static Slice renamed_subject(StreamRename *rename, Slice subject) {
     const Slice rest = slice_from_at(subject, rename->subject_prefix.len);
     const Slice tail = slice_from_at(rest, slice_find(rest, '.'));

@@ -9,7 +9,8 @@ enum { TOLERANT_SERVERS_MIN = 3 }; /* fewer have no majority without one of them
 /* side: open, as a user of the system account. The caller owns the report. NULL: the state is
  * unknown, and side->error says why. */
 json_t *status_report_take(Side *side);
-/* The same from one answer to CLUSTERZ that has findings, without asking each server. */
+/* This makes the report from one answer to CLUSTERZ that has findings, without asking each
+ * server. */
 json_t *status_report_of_page(const json_t *view);
 /* The answer to CLUSTERZ of the connected server, or of a member that stands in for it. Owner and
  * failure as for status_report_take. */

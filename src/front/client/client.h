@@ -37,7 +37,7 @@ void client_resume(Client *client);
 /* After the login: DialectOps.on_timer runs at due_ns. An earlier time is forgotten. */
 void client_set_timer(Client *client, uint64_t due_ns);
 
-/* Of a plain subscription: permissions and max_sub_tokens. */
+/* This checks the permissions and max_sub_tokens for a plain subscription. */
 bool client_may_subscribe(const Client *client, Slice subject);
 /* What its user's permissions deny to subscriptions. Borrowed; NULL = nothing. */
 Shared *client_denials(const Client *client);

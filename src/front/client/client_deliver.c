@@ -57,7 +57,8 @@ static inline char *put(char *to, Slice text) {
     return to + text.len;
 }
 
-/* The same for what is short mostly: no call, two moves that overlap. */
+/* This works like put for text that is mostly short, with two moves that overlap instead of a
+ * call. */
 static inline char *put_short(char *to, Slice text) {
     const char *from = text.ptr;
     size_t n = text.len;

@@ -54,7 +54,7 @@ typedef struct ClientOptions {
     bool trace_headers_only; /* MSG_PAYLOAD lines of a trace show headers alone */
 
     ClientTls tls[LISTENER_COUNT];
-    /* Of LISTENER_NATS only. */
+    /* Only LISTENER_NATS has this. */
     uint64_t tls_fallback_ns; /* is_tls_first: INFO comes first when no handshake did until then */
     uint64_t tls_rate_limit;  /* handshakes a second; 0 = none */
     bool is_tls_first, is_tls_optional;

@@ -27,7 +27,7 @@ enum {
     CLIENT_STALL_MS = 10,
     /* Publishes between looks at congestion elsewhere. */
     CLIENT_PUBLISHES_PER_STALL_CHECK = 64,
-    /* The same in bytes. */
+    /* So many bytes of publishes cause a look too. */
     CLIENT_BYTES_PER_STALL_CHECK = 64 * 1024,
     /* What /connz keeps of a closed client; more is cut. */
     CLOSED_SUBS_MAX = 16,
@@ -365,7 +365,8 @@ void clients_on_new_quotas(Clients *main);
 ClosedClient *closed_client_new(const Client *client, CloseReason reason);
 /* Takes closed and posts it to the main worker, once the connection is gone. */
 void closed_client_send(Clients *clients, ClosedClient *closed);
-/* The same for a RequestClient. Copies info, whose reason is static. */
+/* This works like closed_client_send for a RequestClient. It copies info, whose reason is
+ * static. */
 void closed_client_send_info(Clients *clients, const ClientInfo *info);
 /* A connection that never became a client: only the count matters. */
 void closed_client_send_gone(Clients *clients);

@@ -47,7 +47,8 @@ uint64_t clients_next_id(Clients *main);
 
 /* Takes fd, gives it to the worker with the fewest clients. */
 void clients_accept(Clients *main, int fd);
-/* The same for a connection that became a WebSocket; takes codec and cookies (may be NULL). */
+/* This works like clients_accept for a connection that became a WebSocket. It takes codec and
+ * cookies, which may be NULL. */
 void clients_accept_websocket(Clients *main, int fd, ConnCodec *codec, ClientCookies *cookies);
 /* For another protocol; takes dialect, and codec, which is that of a WebSocket or NULL. */
 void clients_accept_dialect(Clients *main, const ClientProtocol *protocol, int fd, ConnCodec *codec,
@@ -106,7 +107,7 @@ typedef struct ClientInfo {
     Slice user;  /* empty = none; "[REDACTED]" for a token */
     Slice account;
     size_t account_index;
-    /* Of a client that showed a JWT; else empty. */
+    /* These are empty unless the client showed a JWT. */
     Slice jwt, issuer, account_name;
     const Slice *tags;
     size_t tag_count;
@@ -159,7 +160,7 @@ typedef struct ClientsStats {
 void clients_stats(const Clients *clients, ClientsStats *out);
 void clients_stats_add(ClientsStats *sum, const ClientsStats *more);
 
-/* The same for one account. O(its clients). */
+/* This costs O(the account's clients). */
 void clients_account_stats(const Clients *clients, size_t account_index, ClientsStats *out);
 
 /* What a client waited for is known, or known to be unknown: it is looked at once more. On clients'

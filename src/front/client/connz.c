@@ -14,7 +14,7 @@
 
 /* Work is counted in subscriptions; a connection's own fields count as several. */
 enum { WORK_PER_STEP = 2000, WORK_OF_ROW = 10 };
-/* Of finished rows, a step copies so much to the page. */
+/* A step copies so much of the finished rows to the page. */
 enum { BYTES_PER_STEP = 256 * 1024 };
 
 typedef struct ConnRow {

@@ -34,8 +34,8 @@ typedef struct SubCursor {
 bool sub_table_each_part(const SubTable *table, SubCursor *cursor,
                          void (*each)(void *cookie, const Sub *sub), void *cookie);
 
-/* The same for a walk that may remove most of them. Its parts come from all over the table: else
- * the rest would crowd into one end when the table shrinks. */
+/* This is a cursor for a walk that may remove most subs. Its parts come from all over the table, or
+ * else the rest would crowd into one end when the table shrinks. */
 typedef struct SubSweep {
     uint32_t done, bits; /* of 1 << bits parts; zero-initialised is the start */
 } SubSweep;

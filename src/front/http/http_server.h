@@ -23,7 +23,7 @@ typedef struct HttpConsole {
  * why. */
 MUST_CHECK Status http_server_open(Worker *main, const char *host, int port, Slice base_path,
                                    HttpConsole console, Pages *pages, HttpServer **out_server);
-/* Of connections to come: takes a reference of context, NULL = without TLS. */
+/* Only connections to come are affected. It takes a reference of context, and NULL means no TLS. */
 void http_server_set_tls(HttpServer *server, TlsContext *context);
 uint16_t http_server_port(const HttpServer *server);
 const char *http_server_host(const HttpServer *server);

@@ -16,7 +16,8 @@ static inline Durable *durable_of(const Session *session, Slice sid) {
 void durables_plan(Session *session, Slice sid, Slice subject);
 /* Creates those of the record that do not exist. A failure is logged, and leaves exists false. */
 void durables_create(Session *session);
-/* The same for a loaded record, whose consumers mostly exist: asks first. */
+/* This works like durables_create for a loaded record. Its consumers mostly exist, so it asks
+ * first. */
 void durables_check(Session *session);
 bool durables_exist(const Session *session);
 /* Also from the record. A failure fails the session. */

@@ -38,5 +38,5 @@
 #define REPLY_STORED  "MS"
 #define REPLY_SESSION "SP"
 
-/* Of client IDs and server names. */
+/* These are the limits of client IDs and server names. */
 enum { NAME_HASH_LEN = 8 };

@@ -12,10 +12,10 @@
 #include "proto/subject.h"
 
 enum {
-    /* Of deferred messages. Those beyond keep their place, and are loaded again. */
+    /* Deferred messages beyond this keep their place, and are loaded again. */
     DEFERRED_BYTES_MAX = 4 * 1024 * 1024,
     LOADS_MAX = 64, /* at a time */
-    /* Of unacknowledged retained messages. Those beyond are not sent again. */
+    /* Unacknowledged retained messages beyond this are not sent again. */
     RETAINED_BYTES_MAX = 16 * 1024 * 1024,
     /* With its ack subject and its slots in the maps. */
     DELIVERY_BYTES = 384,

@@ -13,8 +13,8 @@ typedef struct RetainedMessage {
 /* Does not delete a tombstone. */
 void retained_store(Job *job, OnAnswer *done, void *cookie, const RetainedMessage *retained);
 
-/* Of a loaded message, for the turn. False: it is malformed, which is logged, or a tombstone, which
- * job deletes. */
+/* The result lasts for the turn. False means that the message is malformed, which is logged, or a
+ * tombstone, which job deletes. */
 bool retained_read(Job *job, const Answer *loaded, RetainedMessage *out);
 
 /* The value of one hex digit; more than 15 when text is anything else. */

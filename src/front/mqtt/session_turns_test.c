@@ -224,7 +224,7 @@ static void the_record_has_what_is_left_after_an_unsubscribe(void **state) {
     peer_close(peer);
 }
 
-/* Of the session's one consumer. */
+/* This is the inbox of the session's one consumer. */
 static Slice inbox(void) {
     const char *begin = strstr(buf_text(&record), MESSAGES_INBOX);
     return slice_from(begin, (size_t)(strchr(begin, '"') - begin));

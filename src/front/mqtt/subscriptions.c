@@ -6,7 +6,7 @@
 #include "front/mqtt/mqtt_client.h"
 #include "proto/subject.h"
 
-/* Of all filters of a session; one more fails. */
+/* All filters of a session may take so much; one more fails. */
 enum { FILTER_BYTES_MAX = 4 * 1024 * 1024 };
 
 size_t filter_parts(Worker *home, Slice subject, FilterPart out[FILTER_PARTS_MAX]) {

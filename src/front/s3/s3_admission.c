@@ -26,7 +26,8 @@ enum {
  * room for the requests that do not. */
 typedef enum Share { SHARE_UPLOAD = 6, SHARE_DOWNLOAD = 7, SHARE_ALL = 8 } Share;
 
-/* Of the whole server: all connections, and those that are admitted without a login. */
+/* These count for the whole server: all connections, and those that are admitted without a
+ * login. */
 static AtomicCount connections, anonymous_requests;
 
 static size_t larger(size_t a, size_t b) {

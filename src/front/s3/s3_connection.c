@@ -20,7 +20,7 @@
 #include "tls/tls_codec.h"
 
 enum {
-    /* Of output: above it, s3_send says false and the next request waits. */
+    /* With more output than this, s3_send says false and the next request waits. */
     CONGESTED_BYTES = OBJECT_NARROW_BYTES / 2,
     /* With more output left at its end, a request keeps its admission until all has gone. */
     SENDING_BYTES_MIN = 8 * 1024,
@@ -34,7 +34,7 @@ enum {
     DISCARD_BYTES_MAX = 256 * 1024,
     LINGER_NS = NS_PER_S,
     PROGRESS_CHECKS_PER_STALL = 8,
-    /* Of the worker's budget. */
+    /* The costs are units of the worker's budget. */
     REQUEST_COST = 512,
     PIECE_COST = 16,
 };

@@ -93,14 +93,14 @@ void s3_resume_body(S3Request *request);
  * calls then; root is NULL for an empty body. It does not use request->ops. */
 struct XmlElement;
 void s3_read_xml(S3Request *request, void (*then)(S3Request *, const struct XmlElement *root));
-/* The same without parsing. document is borrowed for the call. */
+/* This works like s3_read_xml without parsing. The document is borrowed for the call. */
 void s3_read_document(S3Request *request, void (*then)(S3Request *, Slice document));
 
 /* Adds a header to the response. A value with control characters is encoded as RFC 2047 says, as
  * is one of "x-amz-meta-" with bytes outside ASCII or a space at an end. */
 void s3_add_header(S3Request *request, Slice name, Slice value);
 void s3_add_time_header(S3Request *request, Slice name, int64_t time_ns);
-/* The same for a header that an error response keeps. */
+/* An error response keeps this header. */
 void s3_add_lasting_header(S3Request *request, Slice name, Slice value);
 /* "Sun, 06 Nov 1994 08:49:37 GMT" */
 void s3_write_http_date(Buf *out, int64_t time_ns);

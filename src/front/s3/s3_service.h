@@ -58,7 +58,7 @@ S3Admission s3_service_admit(S3Connection *connection, const AuthUser *user);
 
 /* Takes options, a copy. */
 void s3_service_init(S3Service *service, Worker *home, const S3Options *options);
-/* The same after a reload. */
+/* This takes the options of a reload, as s3_service_init does. */
 void s3_service_configure(S3Service *service, const S3Options *options);
 /* Both take fd. id: from request_client_place. */
 void s3_service_accept(S3Service *service, int fd, uint64_t id);

@@ -8,7 +8,8 @@
 #include "base/slice.h"
 #include "base/status.h"
 
-/* Of "https://host:port/..."; borrowed. port is the scheme's when there is none. */
+/* The parts are borrowed from "https://host:port/...". The port is the scheme's when there is
+ * none. */
 typedef struct Origin {
     Slice scheme, host;
     unsigned port;

@@ -42,7 +42,7 @@ typedef void WebSocketTaker(void *cookie, int fd, ConnCodec *codec,
 /* What options point to must live on. ERR_IO: errno says why; ERR_NOT_FOUND: no such host. */
 MUST_CHECK Status websocket_door_open(Worker *main, const WebSocketDoorOptions *options,
                                       WebSocketTaker *take, void *cookie, WebSocketDoor **out_door);
-/* Of connections to come: takes a reference of context, NULL = without TLS. */
+/* Only connections to come are affected. It takes a reference of context, and NULL means no TLS. */
 void websocket_door_set_tls(WebSocketDoor *door, TlsContext *context);
 uint16_t websocket_door_port(const WebSocketDoor *door);
 const char *websocket_door_host(const WebSocketDoor *door);

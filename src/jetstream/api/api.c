@@ -184,7 +184,7 @@ static void enter(ApiPort *port, uint16_t door, const Message *message) {
     }
 }
 
-/* Of a message that all servers of the cluster get. */
+/* The message is one that all servers of the cluster get. */
 static bool is_ours(const ApiPort *port, const Sub *door, Slice subject) {
     Slice tail = slice_from_at(subject, sub_subject(door).len - 1);
     return shared_request_is_ours(port, door->cookie == ON_ACK ? consumer_route_ack_stream(tail)

@@ -165,7 +165,7 @@ static Consumer *locate_consumer(ApiPort *port, Slice stream, Slice consumer,
     return NULL;
 }
 
-/* The same, and NULL for a consumer that the sender may not use. */
+/* This works like locate_consumer, and returns NULL for a consumer that the sender may not use. */
 static Consumer *find_consumer(ApiPort *port, Slice stream, Slice consumer, const Message *message,
                                Way way) {
     Consumer *found = locate_consumer(port, stream, consumer, message, way);

@@ -81,8 +81,8 @@ static ScanEnd make_of_few(Stream *stream, Slice filter, uint64_t offset, Subjec
     return scan.end;
 }
 
-/* The same, when a search has found the last message of each. False: many match, or those messages
- * are cold. */
+/* This makes the page when a search has found the last message of each subject. False means that
+ * many match, or that those messages are cold. */
 static bool make_of_found(Stream *stream, Slice filter, uint64_t offset, SubjectsPage *page) {
     FirstSubjects subjects;
     uint64_t *lasts;

@@ -22,7 +22,7 @@ enum {
     WINDOW_BYTES_MAX = 32 * 1024 * 1024,
     /* Plain bytes of one turn; the rest goes in the next. */
     BYTES_PER_TURN = 256 * 1024,
-    /* Of one stream at a time: over it, 10064. */
+    /* One stream has so many at a time; a further one gets error 10064. */
     SNAPSHOTS_MAX = 64,
 };
 

@@ -17,7 +17,7 @@
 
 enum { STEPS_MAX = 20 * 1000 };
 
-/* Of two messages that are on disk only. The first read has not begun. */
+/* The snapshot has two messages that are on disk only. The first read has not begun. */
 static void begin_snapshot(void) {
     (void)world_ask(API "STREAM.CREATE.S", "{\"name\":\"S\"}");
     for (unsigned i = 0; i < 2; i++)

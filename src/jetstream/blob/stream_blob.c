@@ -109,7 +109,7 @@ static void mark_if_lost(Stream *stream, const Blob *blob) {
         (void)stream_mark_damaged(stream, seq);
 }
 
-/* Of the payload, if it is here; with room for subject and headers before it. */
+/* The result holds the payload, if it is here, with room for subject and headers before it. */
 static Shared *take_payload(Stream *stream, const Record *record, Shared *owner, bool is_fresh,
                             Slice *payload) {
     const FreshBlob *fresh = &stream->blobs->fresh;

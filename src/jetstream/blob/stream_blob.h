@@ -45,7 +45,7 @@ typedef struct StreamBlobs {
     List waiting;                   /* drafts, each with a reserved slot in the journal */
     Task put_task;
 
-    /* Of a replicated stream. */
+    /* This applies to a replicated stream. */
     size_t shared_bytes_min; /* of a payload that becomes a blob if it is repeated; or SIZE_MAX */
     Map64 inlines;           /* seq -> InlinePayload: those that are no blobs */
     InlineQueue repeated;    /* of those */

@@ -13,7 +13,8 @@
 
 /* The receivers of so long an answer share its memory. Each copy of it would take new pages. */
 enum { SHARED_ANSWER_BYTES_MIN = 64 * 1024 };
-/* Of each account. Calls that other workers hand over can take a worker beyond any limit. */
+/* Each account may always have so many. Calls that other workers hand over can take a worker beyond
+ * any limit. */
 enum { CALLS_ASSURED = 64 };
 
 void api_count_call(Api *api, const Account *account, int change) {

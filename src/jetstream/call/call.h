@@ -124,7 +124,7 @@ void api_begin_success(ApiCall *call, Buf *out);
 void api_begin_as(ApiCall *call, Slice type, Buf *out);
 /* Closes the object, sends it, counts, audits; frees call and out. */
 void api_finish(ApiCall *call, Buf *out);
-/* The same with a header block. */
+/* This works like api_finish with a header block. */
 void api_finish_with(ApiCall *call, Slice headers, Buf *out);
 /* The error reply, with the endpoint's always-present fields. error.text may be in the turn's
  * arena. Frees call. */

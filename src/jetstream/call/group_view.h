@@ -47,5 +47,5 @@ void group_view_write_peers(Buf *out, const GroupView *view, bool with_self);
 /* A member whose value is the id that tools know a server by; nothing for an empty name. */
 void json_add_peer_id(Buf *out, const char *member, Slice server_name);
 
-/* Of the server that has the replica. */
+/* This names the server that has the replica. */
 Slice replica_server_name(const JetStream *js, uint64_t replica);

@@ -4,7 +4,8 @@
 #include "base/mem.h"
 #include "jetstream/call/call.h"
 
-/* Of one stream. One more makes this server forget the others until they pull again. */
+/* One stream has at most so many. One more makes this server forget the others until they pull
+ * again. */
 enum { REMOTE_PULLS_MAX = 4096 };
 
 /* Some clients keep one inbox, others add a token for each pull: "_INBOX.<id>.<pull>". */

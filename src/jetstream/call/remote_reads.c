@@ -5,7 +5,8 @@
 #include "base/vec.h"
 #include "journal/raft/replica_status.h"
 
-/* Of one worker, and of one request. Further or larger ones are not kept. */
+/* The count is that of one worker, and the size that of one request. Further or larger ones are not
+ * kept. */
 enum { REMOTE_READS_MAX = 4096, REMOTE_READ_BYTES_MAX = 4096 };
 
 #define LOOK_NS ((uint64_t)50 * NS_PER_MS)

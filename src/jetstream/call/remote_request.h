@@ -119,8 +119,8 @@ enum { REMOTE_HOPS_MAX = 8 };
 typedef enum StoreFate { STORE_IN_USE, STORE_REMOVED, STORE_YIELDED } StoreFate;
 
 typedef struct JetStreamIdentity {
-    /* Of the meta group, or of a single server. Servers with different ids exchange no messages.
-     * 0: it stores nothing until it has joined. */
+    /* The id is that of the meta group, or of a single server. Servers with different ids exchange
+     * no messages. With 0, the server stores nothing until it has joined. */
     uint64_t id;
     bool is_new; /* the store has never had a stream or a cluster */
     StoreFate store_fate;

@@ -28,8 +28,8 @@
 
 /* In a consumer's metadata: the name of the key that owns it. */
 #define CONSUMER_OWNER_KEY LIT("holdwater.key")
-/* The same for a key that may use all consumers, and has created this one. Clients leave keys that
- * begin with "_nats." out when they compare configs. */
+/* This entry names a key that may use all consumers, and has created this one. Clients leave keys
+ * that begin with "_nats." out when they compare configs. */
 #define CONSUMER_CREATOR_KEY LIT("_nats.hw.creator")
 
 /* "key shop lacks --kv flags:rw", for the turn. access: bits of BucketAccess. */
@@ -60,7 +60,8 @@ Slice restriction_confine(Arena *arena, Slice headers, Slice stream);
 /* Appends the headers of an answer that has no payload. is_for_read: to a pull or a direct get,
  * which get 403. For any other request, clients know only "no responders" as an error. */
 void restriction_write_status(Buf *out, bool is_for_read, Slice why);
-/* The same for an ack, which the key's server keeps from clients that would misread it. */
+/* This appends the answer to an ack, which the key's server keeps from clients that would misread
+ * it. */
 void restriction_write_refused_ack(Buf *out, Slice why);
 bool restriction_is_refused_ack(Slice headers);
 /* Error 19120. It borrows why. */

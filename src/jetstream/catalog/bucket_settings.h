@@ -9,15 +9,15 @@
 /* old: NULL for a new stream. */
 ApiError bucket_settings_check(const ApiCall *call, const StreamConfig *config,
                                const StreamConfig *old);
-/* The same for a restore. Data must not be held back by a policy that is not valid here, as under
- * another name or account: config loses it, with a warning. */
+/* This checks a restore. Data must not be held back by a policy that is not valid here, as under
+ * another name or account, so config loses it, with a warning. */
 ApiError bucket_settings_check_restored(const ApiCall *call, StreamConfig *config);
 /* False: the cluster's level is too low to set that metadata key, as out_why explains. */
 bool bucket_setting_has_level(const JetStream *js, Slice key, Buf *out_why);
 
 /* Whether policies for "*" count in that account, by this server's configuration. */
 bool bucket_may_be_public(const JetStream *js, const Account *account);
-/* The same, and out_why explains a refusal. */
+/* This works like bucket_may_be_public, and out_why explains a refusal. */
 bool bucket_check_public(const JetStream *js, const Account *account, Buf *out_why);
 /* Logs if the bucket has become public, or private again. old may be NULL. */
 void bucket_log_public(Slice account, const StreamConfig *config, const StreamConfig *old);

@@ -83,7 +83,7 @@ void catalog_on_account_info(ApiCall *call);
 /* Deletes all streams of the account that the subject names; of one that is not configured none. */
 void catalog_on_account_purge(ApiCall *call);
 void catalog_on_account_transfer(ApiCall *call);
-/* The same, in a cluster. */
+/* These need a cluster. */
 void catalog_on_stream_move(ApiCall *call);
 void catalog_on_stream_scale(ApiCall *call);
 void catalog_on_cancel_move(ApiCall *call);

@@ -303,8 +303,8 @@ ApiError catalog_prepare_restore(Slice account, StreamConfig *config, const Conf
 bool catalog_apply_drop_hidden(Catalog *catalog, uint32_t group, ApiCall *call);
 /* At the start: deletes the streams that a crash left half restored. */
 void catalog_forget_hidden(Catalog *catalog);
-/* Of a hidden asset. Either entry does nothing when the asset is no longer hidden. created_ns: as
- * in RestoreVerdict. */
+/* The asset is hidden. Either entry does nothing when it no longer is. created_ns is as in
+ * RestoreVerdict. */
 void catalog_propose_reveal(Catalog *catalog, const Asset *asset, int64_t created_ns);
 void catalog_propose_drop(Catalog *catalog, const Asset *asset);
 void catalog_hidden_done(Catalog *catalog);
@@ -373,7 +373,8 @@ bool catalog_may_grow(const Catalog *catalog, const Asset *asset, uint64_t bytes
 void catalog_free_loads(Catalog *catalog);
 /* Adds (1) or subtracts (-1) the asset's replicas to or from the loads of their servers. */
 void catalog_count_replicas(Catalog *catalog, Asset *asset, int change);
-/* The same for those that a proposal adds, or streams that come together would go to one server. */
+/* The replicas that a proposal adds count too, or streams that come together would go to one
+ * server. */
 void catalog_count_proposed(Catalog *catalog, const Proposal *proposal, int change);
 
 /* catalog_lead.c. Whether the stream has a known leader. */

@@ -55,7 +55,7 @@ static size_t count_coming(const Catalog *catalog) {
     return count;
 }
 
-/* Of a cluster's stream there is one replica where there is one server. */
+/* A cluster's stream gets one replica where there is one server. */
 static void fit_replicas(const ApiCall *call, StreamConfig *config) {
     if (call->js->catalog->members || call->js->options->are_streams_replicated ||
         config->num_replicas <= 1 || config->num_replicas > STREAM_REPLICAS_MAX)

@@ -40,7 +40,7 @@ ApiError catalog_takeover_check(const Catalog *catalog, Slice account, StreamCon
  * On other servers nothing happens. */
 void catalog_propose_hidden(Catalog *catalog, Slice account, const StreamConfig *config,
                             Slice server);
-/* The same for a placeholder (placeholder.h) of a stream in that cluster of nats-server. The first
+/* This proposes a placeholder (placeholder.h) of a stream in that cluster of nats-server. The first
  * call for a cluster only prepares that, and must be repeated. */
 void catalog_propose_placeholder(Catalog *catalog, Slice account, const StreamConfig *config,
                                  Slice cluster);

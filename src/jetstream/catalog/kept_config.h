@@ -7,7 +7,7 @@
 
 /* Before the config is checked. existing: NULL for a new stream. */
 void kept_config_complete(const ApiCall *call, const Asset *existing, StreamConfig *config);
-/* The same for a copy of old in which one setting was changed. */
+/* This works like kept_config_complete for a copy of old in which one setting was changed. */
 void kept_config_complete_one(const ApiCall *call, const StreamConfig *old, StreamConfig *config);
 /* Whether a completed and checked create asks for the existing stream. It logs what a declared
  * bucket lacks of it. */

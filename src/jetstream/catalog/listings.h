@@ -21,7 +21,7 @@ enum { LISTINGS_WAITING_MAX = 10000 };
 
 /* True: this turn has listed enough. Then it takes call, and runs it again in a later turn. */
 bool listing_waits(ApiCall *call);
-/* The same question, for a call that waits elsewhere. */
+/* This only asks, for a call that waits elsewhere. */
 bool listing_turn_is_full(const ApiCall *call);
 /* Counts what call makes this worker, or another one, do. */
 void listing_count(const ApiCall *call, size_t cost);

@@ -72,7 +72,8 @@ static bool is_found(const StreamMove *self, LogPosition blob) {
     return false;
 }
 
-/* Of a message that refers to one: wherever the message lies. Others may have it too. */
+/* If the message refers to a blob, that blob is looked at wherever the message lies. Others may
+ * have it too. */
 static void look_at_blob(StreamMove *self, uint64_t seq) {
     const Stream *stream = self->stream;
     GroupMove *move = self->move;

@@ -70,7 +70,7 @@ typedef struct Assignment {
     int64_t since_ns;                     /* when the change began */
     int64_t rescue_ns;                    /* of the last rescue; 0: none from INTEGRITY_LEVEL on */
 
-    /* Of the last failover (catalog/failover/failover.h); 0: there was none. */
+    /* The last failover (catalog/failover/failover.h) left this home. It is 0 if there was none. */
     uint32_t former_home; /* a server of the cluster that the stream has left */
     int64_t failover_ns;  /* when it was forced; 0 for a planned one */
     uint64_t seed_seq;    /* the last message that the promoted replica had applied */
@@ -110,7 +110,7 @@ uint64_t assignment_replica_on(const Assignment *assignment, uint32_t server);
 unsigned assignment_marks(const Assignment *assignment, uint64_t replica);
 /* The servers of the voters that are not leaving; returns how many. */
 size_t assignment_wanted(const Assignment *assignment, uint32_t out_servers[ASSIGNED_MAX]);
-/* The same for the read replicas. */
+/* This returns the servers of the read replicas in the same way. */
 size_t assignment_read_servers(const Assignment *assignment, uint32_t out_servers[ASSIGNED_MAX]);
 /* How many of the listed replicas vote, or may. */
 size_t assignment_voters(const Assignment *assignment);

@@ -94,7 +94,7 @@ MUST_CHECK Status stream_config_parse_stored(Slice json, StreamConfig **out_conf
 
 /* 10127, 10052 or 10012 when a consumer may not be called so. */
 ApiError consumer_name_check(Slice name, Arena *error_arena);
-/* Of a priority group. */
+/* The name is that of a priority group. */
 bool consumer_group_name_is_valid(Slice name);
 
 /* NULL-safe. */

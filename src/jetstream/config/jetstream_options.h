@@ -24,7 +24,7 @@ typedef struct JetStreamAccountLimits {
     const struct JetStreamAccountLimits *tiers;
 } JetStreamAccountLimits;
 
-/* Of batches; 0 = the default. */
+/* A limit of 0 means the default. */
 typedef struct BatchLimits {
     int64_t max_inflight_per_stream, max_inflight_total; /* open ones, of each kind */
     int64_t max_msgs;                                    /* of an atomic one: 1000 */
@@ -94,7 +94,7 @@ const JetStreamAccountLimits *jetstream_limits(const JetStreamOptions *options, 
 static inline unsigned jetstream_tier_of(int64_t replicas) {
     return replicas > 1 && replicas <= JETSTREAM_TIERS ? (unsigned)replicas : 1;
 }
-/* Of an account's limits, those for streams with so many replicas. */
+/* This picks those of an account's limits that hold for streams with so many replicas. */
 static inline const JetStreamAccountLimits *jetstream_tier(const JetStreamAccountLimits *account,
                                                            int64_t replicas) {
     return account->tiers ? &account->tiers[jetstream_tier_of(replicas) - 1] : account;

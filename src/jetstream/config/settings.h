@@ -22,7 +22,7 @@ typedef struct Metadata {
     Arena *arena;
 } Metadata;
 
-/* Of a StreamConfig or a ConsumerConfig. */
+/* The config is a StreamConfig or a ConsumerConfig. */
 #define METADATA_OF(config)                                                                        \
     ((Metadata){&(config)->metadata, &(config)->metadata_count, (config)->arena})
 

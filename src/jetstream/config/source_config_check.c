@@ -209,8 +209,8 @@ ApiError check_sources(Check *check) {
     return error;
 }
 
-/* Of the pairs of a deliver prefix and a subject that are compared: a config with more is refused.
- */
+/* This bounds the pairs of a deliver prefix and a subject that are compared. A config with more is
+ * refused. */
 enum { COMPARED_BYTES_MAX = 64 * 1024 * 1024 };
 
 /* The subjects of the local origins that end with ">": no other can overlap a longer self. */

@@ -9,9 +9,9 @@ enum { STATE_HAS_VERSIONS = 0x200 };
 /* A bucket never goes back to VERSIONING_OFF. */
 typedef enum Versioning { VERSIONING_OFF, VERSIONING_ENABLED, VERSIONING_SUSPENDED } Versioning;
 
-/* Of "Enabled" or "Suspended"; VERSIONING_OFF for any other text. */
+/* The status is "Enabled" or "Suspended". Any other text gives VERSIONING_OFF. */
 Versioning versioning_parse(Slice status);
-/* Of any stream. */
+/* The config may be that of any stream. */
 Versioning versioning_of(const StreamConfig *config);
 /* old: NULL for a new bucket. False: it has appended the reason to why. */
 bool versioning_check(const StreamConfig *config, const StreamConfig *old, Buf *why);

@@ -439,9 +439,9 @@ uint64_t consumer_first_needed(const Consumer *consumer) {
     return given_up && given_up->sseq < seq ? given_up->sseq : seq;
 }
 
-/* Of what lay in the stream at the start of a last_per_subject consumer, only the last per subject
- * is ever sent, as the filters were then: new ones are for what came after. (After a restart, when
- * the old ones are forgotten, new ones choose among what was not delivered.) */
+/* From what lay in the stream at the start of a last_per_subject consumer, only the last per
+ * subject is ever sent, as the filters were then: new ones are for what came after. (After a
+ * restart, when the old ones are forgotten, new ones choose among what was not delivered.) */
 void consumer_recount(Consumer *consumer) {
     Stream *stream = consumer_stream(consumer);
     Filters filters = consumer_filters(consumer);

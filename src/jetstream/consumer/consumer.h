@@ -207,8 +207,8 @@ struct ConsumerSet {
     struct ConsumerCopying *copying; /* NULL: no copy is made ahead */
     UnsentSet *unsent;               /* NULL until a delivery has waited */
     List archivings;                 /* consumer_archiving.h */
-    /* Of Stream.consumers; each may be NULL. This set passes on to local what it hears of the
-     * stream. */
+    /* Only Stream.consumers has these, and each may be NULL. That set passes on to local what it
+     * hears of the stream. */
     Hosting *hosting;
     ConsumerSet *local;
 };
@@ -308,8 +308,8 @@ typedef struct ConsumerCreation {
 /* config is borrowed. At the start position that the config asks for. Not started. */
 Consumer *consumer_new(ConsumerSet *set, const ConsumerConfig *config,
                        const ConsumerCreation *creation);
-/* Of a logged consumer, for a set that has only such copies: its config and times, but no position.
- * Not started. */
+/* This copies a logged consumer into a set that has only such copies. The copy has its config and
+ * times, but no position, and is not started. */
 Consumer *consumer_new_copy(ConsumerSet *set, const Consumer *original);
 /* Without a position. Copies stub. */
 Consumer *consumer_new_stub(ConsumerSet *set, const ConsumerConfig *config, Slice name,
@@ -436,7 +436,7 @@ void consumer_redate(Consumer *consumer, const ConsumerConfig *old, bool is_due)
 /* wall_ns is the stream's clock. When it was delivered, or said to be in progress, last: its
  * deadline less the wait. Before the consumer starts 0 = not known. */
 int64_t consumer_delivered_at(const Consumer *consumer, const PendingEntry *entry, int64_t wall_ns);
-/* Of an entry with PENDING_DELAYED: wall time. */
+/* The entry has PENDING_DELAYED. The result is wall time. */
 uint64_t consumer_delayed_until(const Consumer *consumer, const PendingEntry *entry,
                                 int64_t wall_ns);
 /* The consumer starts: the entry's deadline goes on, one full wait from now at most. */
@@ -521,7 +521,7 @@ void consumer_set_report_hosted(ConsumerSet *set);
 
 /* consumer_advisory.c */
 void consumer_advise_action(const Consumer *consumer, bool is_create);
-/* The same by names, for a consumer whose stream may be gone. */
+/* This takes names, for a consumer whose stream may be gone. */
 void consumer_advise_action_of(JetStream *js, Account *account, Slice stream, Slice name,
                                bool is_create);
 void consumer_advise_leader(const Consumer *consumer);
@@ -548,8 +548,8 @@ void consumer_reply_pause(const Consumer *consumer, ApiCall *call);
 bool consumer_set_ensure(ConsumerSet *set, ConsumerConfig *config);
 /* Whether such a consumer is kept in the log. */
 bool consumer_set_logs(const ConsumerSet *set, const ConsumerConfig *config);
-/* The same for a request. Where replicas can host it, an ordered consumer is not logged, whatever
- * its storage. */
+/* This decides for a request. Where replicas can host it, an ordered consumer is not logged,
+ * whatever its storage. */
 bool consumer_set_will_log(const ConsumerSet *set, const ConsumerConfig *config);
 /* It has max_deliver, and is no ordered consumer, which sets that only to get no redeliveries. */
 bool consumer_limits_deliveries(const Consumer *consumer);

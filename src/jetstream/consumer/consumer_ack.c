@@ -209,7 +209,7 @@ static int64_t ack_time_of(const Consumer *consumer, const PendingEntry *entry) 
     return entry->due_ns ? (int64_t)(consumer->home->now_ns - entry->due_ns) + wait_ns : wait_ns;
 }
 
-/* Of single messages only, as nats-server does. */
+/* Only acks of single messages are sampled, as in nats-server. */
 static void sample(Consumer *consumer, const PendingEntry *entry, const AckTokens *tokens) {
     uint8_t percent = consumer->options->sample_percent;
     if (entry == NULL || percent == 0 || consumer->ack_policy != ACK_EXPLICIT ||

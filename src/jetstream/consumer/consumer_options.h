@@ -19,7 +19,7 @@ typedef struct ConsumerOptions {
 
 /* config is borrowed. */
 ConsumerOptions *consumer_options_take(Map64 *table, const ConsumerConfig *config);
-/* The same for options out of another table: it compares their hashes only. */
+/* The original belongs to another table. Only the hashes are compared. */
 ConsumerOptions *consumer_options_copy(Map64 *table, const ConsumerOptions *original);
 /* NULL-safe. */
 void consumer_options_release(Map64 *table, ConsumerOptions *options);

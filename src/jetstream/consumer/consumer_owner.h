@@ -14,5 +14,5 @@ bool consumer_owner_is_asking(const Consumer *consumer, const ApiCall *call);
  * wanted: the config that call asks for, or NULL. */
 bool consumer_owner_refuses_call(const Stream *stream, const Consumer *consumer,
                                  const ConsumerConfig *wanted, ApiCall *call);
-/* The same for a pull, an ack or an answer to flow control. */
+/* This works like consumer_owner_refuses_call for a pull, an ack or an answer to flow control. */
 bool consumer_owner_refuses_message(const Consumer *consumer, const Message *message);

@@ -19,7 +19,7 @@ typedef enum Sent {
     SENT_NOT_YET, /* paced, or very many requests end first: the consumer pumps again */
 } Sent;
 
-/* Of the turn's budget. */
+/* The units are those of the turn's budget. */
 enum {
     PUMP_UNITS = WORKER_BUDGET / 4096, /* also when there is nothing to send */
     MESSAGE_UNITS = WORKER_BUDGET / 4096,

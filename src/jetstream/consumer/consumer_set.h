@@ -95,8 +95,8 @@ void consumer_set_on_damaged(ConsumerSet *set, uint64_t seq, Slice subject, bool
 void consumer_set_on_purged(ConsumerSet *set, Slice filter, uint64_t first_kept);
 /* Everything below first_seq went at once (purge of all): cheaper than one by one. */
 void consumer_set_on_purged_all(ConsumerSet *set, uint64_t last_seq);
-/* Of the set that entries tell of (stream->consumers). Whether a consumer still needs seq
- * (interest, work queue): it matches and is not consumed. On work queues only acked counts. */
+/* The set is the one that entries tell of (stream->consumers). A consumer still needs seq
+ * (interest, work queue) if it matches and is not consumed. On work queues only an ack counts. */
 bool consumer_set_needs(const ConsumerSet *set, uint64_t seq, Slice subject);
 /* Whether any consumer's filter covers subject (interest retention: else it is not stored). */
 bool consumer_set_wants(const ConsumerSet *set, Slice subject);
@@ -110,8 +110,9 @@ void consumer_set_on_config(ConsumerSet *set);
  * were done when made: is_recovery says to do them now. ack_replies: see ConsumerProposal. */
 void consumer_set_apply(ConsumerSet *set, const Record *record, ApiCall *call, Slice ack_replies,
                         bool is_recovery);
-/* Of stream->consumers, before a RECORD_CONSUMER_PUT is applied in a running server:
- * searches the stream for a new consumer's position. False: that goes on; the entry is to wait. */
+/* Before a running server applies a RECORD_CONSUMER_PUT to stream->consumers, this searches the
+ * stream for a new consumer's position. False means that the search goes on, and the entry is to
+ * wait. */
 bool consumer_set_prepare(ConsumerSet *set, const Record *record);
 /* The entry is applied: frees what was prepared. */
 void consumer_set_forget_prepared(ConsumerSet *set);
@@ -143,8 +144,8 @@ void consumer_restore_write(Buf *out, const RestoredConsumer *from);
 
 /* For the stream's checkpoint. */
 void consumer_set_save(const ConsumerSet *set, Buf *out);
-/* The same in steps, as of the moment it begins: whoever changes before its turn is saved then.
- * Takes the bytes of state, which precede the consumers. */
+/* This saves in steps, as of the moment it begins: whoever changes before its turn is saved then.
+ * It takes the bytes of state, which precede the consumers. */
 void consumer_set_save_begin(ConsumerSet *set, Buf *state);
 /* Saves one more; false when there is none. */
 bool consumer_set_save_one(ConsumerSet *set);

@@ -39,7 +39,7 @@ static void write_pending(Buf *out, const RestoredPending *entry, const Restored
                      (int64_t)((uint64_t)entry->delivered_ns - (uint64_t)before->delivered_ns));
 }
 
-/* Of those that are delayed the time of delivery says nothing. */
+/* The time of delivery says nothing about a message that is delayed. */
 static void save_pending(const Consumer *consumer, int64_t wall_ns, Buf *out) {
     const Pending *pending = consumer->acks ? &consumer->acks->pending : NULL;
     RestoredPending before = {0};

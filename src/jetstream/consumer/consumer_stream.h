@@ -19,8 +19,8 @@ bool stream_may_delay_deliveries(const Stream *stream);
 /* The stream logs only the definitions of its consumers, in a roster (stream/roster.h). */
 bool stream_uses_roster(const Stream *stream);
 bool stream_roster_has(const Stream *stream, Slice name);
-/* Of a follower: a live leader would serve its consumers better. has_progress: it has applied
- * entries of late. */
+/* A follower lags if a live leader would serve its consumers better. has_progress says that it has
+ * applied entries of late. */
 bool stream_lags_behind_leader(Stream *stream, bool has_progress);
 /* Only a leader removes what max_age has left: the first sequence behind such messages. */
 uint64_t stream_first_unaged(Stream *stream);
@@ -30,7 +30,8 @@ const Map64 *stream_given_dues(const Stream *stream);
 /* A consumer has finished with seq (acked, termed, or delivered with ack none), from an applied
  * entry: on interest and work-queue streams the message goes when nobody else needs it. */
 void stream_on_consumed(Stream *stream, Consumer *consumer, uint64_t seq);
-/* The same for each of seqs, which it takes (mem_free). Very many go in steps. */
+/* This works like stream_on_consumed for each of seqs, which it takes (mem_free). Very many go in
+ * steps. */
 void stream_on_many_consumed(Stream *stream, uint64_t *seqs, size_t count);
 /* A consumer is gone, or its filters changed, and what they cover from that sequence on it needed:
  * interest streams drop what nobody needs any more. */

@@ -31,7 +31,7 @@ void hosting_on_lead(Stream *stream);
 void hosting_on_lead_end(Stream *stream, ConsumerSet *served);
 /* A follower leaves its consumers to the leader. */
 void hosting_release(Stream *stream);
-/* The same for good: the replica goes, and the stream may live on. */
+/* This releases them for good: the replica goes, and the stream may live on. */
 void hosting_end(Stream *stream);
 /* Replaces a follower's Stream.consumers by an empty set. The stubs stay. */
 void hosting_renew_consumers(Stream *stream);
@@ -73,7 +73,8 @@ bool consumer_is_stub(const Consumer *consumer);
 /* True: it has taken call, which goes to the host. Else the consumer is served here now or is gone,
  * or call is a read that the stub answers: look it up again. */
 bool hosting_pass_call(Consumer *stub, ApiCall *call);
-/* The same for a pull, an ack or a flow control reply that so many servers have passed on. */
+/* This works like hosting_pass_call for a pull, an ack or a flow control reply that so many servers
+ * have passed on. */
 bool hosting_pass_message(Consumer *stub, const Message *message, uint8_t hops);
 
 /* ---- between replicas ---- */

@@ -75,7 +75,7 @@ static inline ConsumerSet *hosting_set(const Stream *stream) {
 bool hosting_takes(const ConsumerSet *set, const ConsumerConfig *config);
 bool consumer_is_hosted(const Consumer *consumer);
 Hosting *hosting_need(Stream *stream);
-/* Of Stream.consumers, as that is freed. */
+/* This is called for Stream.consumers, as that is freed. */
 void hosting_free(ConsumerSet *consumers);
 void hosting_tick_soon(Hosting *hosting);
 /* The consumer is new, or has a new config. Before its client hears of that. */
@@ -87,8 +87,8 @@ void hosting_on_entry(ConsumerSet *consumers, Slice name);
 /* The leader serves a stub's consumer from now on. An ordered consumer's client is made to resume.
  */
 void hosting_take_over(Consumer *stub);
-/* The same for one that enters the log. Its client resumes only if the host can have delivered
- * messages since its last report. */
+/* This takes over a consumer that enters the log. Its client resumes only if the host can have
+ * delivered messages since its last report. */
 void hosting_take_for_log(Consumer *stub);
 /* Leaves a gap in the delivery numbers of an ordered consumer that has delivered something, so that
  * none fits what its client has from a former host. False: it is no such consumer. */
@@ -100,7 +100,7 @@ void hosting_tell_directory(Hosting *hosting, bool hosts_consumers, bool is_stal
 typedef enum ItemKind { ITEM_WHOLE, ITEM_NUMBERS, ITEM_RELEASED, ITEM_REMOVED } ItemKind;
 /* Adds to the next report. A long one goes at once. */
 void hosting_add_item(Hosting *hosting, Consumer *consumer, ItemKind kind);
-/* The same with ITEM_NUMBERS, if these have changed since its last item. */
+/* This adds ITEM_NUMBERS, if these have changed since the consumer's last item. */
 void hosting_add_changes(Hosting *hosting, Consumer *consumer);
 /* Sends the items to all other replicas. */
 void hosting_send_report(Hosting *hosting);

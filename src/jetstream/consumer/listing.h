@@ -16,8 +16,8 @@
 bool consumer_is_watcher(const Consumer *consumer);
 /* Its client is nats.js, which also ends a listing at a heartbeat, and has more messages to get. */
 bool listing_may_end_at_heartbeat(const Consumer *consumer);
-/* The same, and it lists keys or objects. It would add the updates that arrive together with the
- * listing's last message. */
+/* Its client is such a nats.js, and lists keys or objects. It would add the updates that arrive
+ * together with the listing's last message. */
 bool listing_may_take_updates(const Consumer *consumer);
 
 /* The consumer has counted its messages, and its client is about to hear their number. */

@@ -118,7 +118,8 @@ static void make_due_exact(PendingBlock *block) {
         note_due(block, block->entries[i].due_ns);
 }
 
-/* Of an open block: the first entry, hole or not, with a sequence >= sseq; len if there is none. */
+/* This finds the first entry of an open block, hole or not, with a sequence >= sseq. It returns len
+ * if there is none. */
 static size_t lower_bound(const PendingBlock *block, uint64_t sseq) {
     size_t low = block->head, high = block->len;
     if (low == high || sseq <= block->entries[low].sseq)

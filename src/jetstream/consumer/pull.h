@@ -48,8 +48,8 @@ static inline bool pull_has_no_wait(const Consumer *consumer) {
 }
 /* Every request ends with the status for why. */
 void pull_end_all(Consumer *consumer, PullEnd why);
-/* The same for *allowance at most, which it lowers. True: none is left, or it is a push consumer.
- */
+/* This ends at most *allowance requests, and lowers it. True means that none is left, or that it is
+ * a push consumer. */
 bool pull_end_some(Consumer *consumer, PullEnd why, size_t *allowance);
 /* Requests whose inbox still has interest; drops the others. Of very many, it may count those whose
  * interest went since the last check, and begins the next one (consumer_checks_pulls). */

@@ -8,7 +8,7 @@
 /* As search_begin. config outlives the search. no_match_below: as in ConsumerCreation. */
 Search *start_search_begin(const ConsumerSet *set, const ConsumerConfig *config,
                            uint64_t no_match_below, void (*done)(void *cookie), void *cookie);
-/* The same for consumer_recount. The consumer is the cookie. */
+/* This begins the search for consumer_recount. The consumer is the cookie. */
 Search *start_search_recount(Consumer *consumer, void (*done)(void *consumer));
 
 /* ConsumerCreation.no_match_below, as far as it is known without a further search. */

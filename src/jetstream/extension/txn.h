@@ -15,7 +15,7 @@
 
 #define TXN_SUBJECT LIT("$JS.API.HW.TXN")
 
-/* Of the messages of one transaction: over it, 19200. */
+/* The messages of one transaction may take so much. More gets error 19200. */
 enum { TXN_BYTES_MAX = 32 * 1024 * 1024 };
 
 /* Endpoint; takes call. */

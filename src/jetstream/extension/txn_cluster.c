@@ -424,7 +424,7 @@ static void propose_with_room(Stream *stream, ApiCall *call, TxnStep *step) {
         give_up(call, step, api_error(JSStreamTooManyRequests));
 }
 
-/* Of a question too, whose outcome is TXN_OPEN. */
+/* A question is proposed in this way too, with the outcome TXN_OPEN. */
 static void propose_outcome(Stream *stream, ApiCall *call, const TxnStep *step) {
     Buf chain = {0};
 

@@ -36,8 +36,8 @@ typedef struct TxnStep {
     TxnOutcome outcome;
     int64_t time_ns; /* of the entry of the previous step */
     TxnClient client;
-    /* Of PHASE_WRITE: a slice for each stream from chain.at on, with the count of its operations,
-     * and each one as txn_op_write has it, followed by headers and payload. */
+    /* In PHASE_WRITE this has a slice for each stream from chain.at on, with the count of its
+     * operations, and each one as txn_op_write has it, followed by headers and payload. */
     Slice operations;
     TxnChain chain;
 } TxnStep;

@@ -17,7 +17,8 @@ void base_order_free(BaseOrder *order);
 bool base_order_build(BaseOrder *order, size_t max);
 bool base_order_is_built(const BaseOrder *order);
 
-/* Of a complete one: the rank of the first subject at text or behind it; is_after: behind it. */
+/* The order must be complete. The result is the rank of the first subject at text or behind it;
+ * with is_after, behind it. */
 uint32_t base_order_seek(const BaseOrder *order, Slice text, bool is_after);
 /* The ordinal of the subject of that rank. False: there are not so many. */
 bool base_order_at(const BaseOrder *order, uint32_t rank, uint32_t *out_ordinal);

@@ -380,8 +380,8 @@ static bool overlaps_trie(const FilterLevel *root, Slice filter, FilterVisit *vi
     return is_found;
 }
 
-/* Of all but the long lists. Without with_literals it passes over the literal filters that a
- * wildcard covers. */
+/* This visits all but the long lists. Without with_literals it passes over the literal filters that
+ * a wildcard covers. */
 static bool overlaps_all(const FilterIndex *index, Slice filter, bool with_literals,
                          FilterVisit *visit, void *cookie) {
     Slice literal;

@@ -27,7 +27,7 @@ typedef struct FilterLink {
     uint32_t at;
 } FilterLink;
 
-/* The same for a list of filters. */
+/* A list of filters has one link for each. */
 typedef struct FilterLinks {
     size_t count;
     FilterLink at[];
@@ -81,8 +81,8 @@ typedef bool FilterVisit(void *cookie, FilterNode *node);
 /* Calls visit for each node that covers subject until it returns true; then returns true. Owners
  * may come and go meanwhile: new slots may be seen or not, node->slots.at may move. */
 bool filter_index_visit(FilterIndex *index, Slice subject, FilterVisit *visit, void *cookie);
-/* The same for each node whose filter has a subject in common with filter. O(literal filters) when
- * filter has wildcards and there are any. */
+/* This visits each node whose filter has a subject in common with filter. It costs O(literal
+ * filters) when filter has wildcards and there are any. */
 bool filter_index_visit_overlaps(FilterIndex *index, Slice filter, FilterVisit *visit,
                                  void *cookie);
 /* Whether one of several filters overlaps a node for which counts returns true. It looks at the

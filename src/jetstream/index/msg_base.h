@@ -59,7 +59,7 @@ void msg_base_soon(const MsgBase *base, uint64_t seq, unsigned step);
 /* The i-th of the page is live. A copy, good until MSG_BASE_COPIES more were asked for; or the
  * changed one. */
 MsgSlot *msg_base_slot(MsgBase *base, size_t page, unsigned i);
-/* The same, to be changed. */
+/* The caller may change this slot. */
 MsgSlot *msg_base_edit(MsgBase *base, size_t page, unsigned i);
 /* For msg_index_get_as_stored. */
 MsgSlot *msg_base_slot_as_stored(MsgBase *base, size_t page, unsigned i);

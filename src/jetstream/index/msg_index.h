@@ -91,9 +91,9 @@ void msg_index_remove(MsgIndex *index, uint64_t seq);
 /* NULL when it is not live. O(1) as long as most pages exist, else O(log pages). */
 MsgSlot *msg_index_get(const MsgIndex *index, uint64_t seq);
 
-/* The same for a caller that only reads the message or its subject's text. It saves a lookup in
- * each later index file if the subject has changed since. So `next` may be wrong, and `subject` is
- * only good for subject_index_text. */
+/* This works like msg_index_get for a caller that only reads the message or its subject's text. It
+ * saves a lookup in each later index file if the subject has changed since. So `next` may be wrong,
+ * and `subject` is only good for subject_index_text. */
 const MsgSlot *msg_index_get_as_stored(const MsgIndex *index, uint64_t seq);
 
 /* Its slot will be asked for: begins to bring it into the processor's caches. True: it lies in an

@@ -29,7 +29,7 @@ static inline void seq_queue_push(SeqQueue *queue, uint64_t seq) {
     queue->ring[(queue->head + queue->len++) & (queue->cap - 1)] = seq;
 }
 
-/* Of a queue that is not empty. */
+/* The queue must not be empty. */
 static inline uint64_t seq_queue_first(const SeqQueue *queue) {
     return queue->ring[queue->head];
 }

@@ -38,7 +38,7 @@ struct SubjectBase {
     uint64_t sought_hash;
     uint32_t sought_ordinal;
     Buf common; /* what all begin with */
-    /* Of each file; owned. NULL: no SubjectOrder has needed it. */
+    /* Each file has an order, which is owned here. It is NULL until a SubjectOrder needs it. */
     struct BaseOrder *orders[INDEX_FILES_MAX];
 };
 
@@ -52,14 +52,14 @@ static inline bool subject_base_is_changed(const SubjectBase *base, uint32_t ord
 }
 /* id 0: the subject has no message any more. */
 void subject_base_take(SubjectBase *base, uint32_t ordinal, SubjectId id);
-/* Of one that was taken over. */
+/* The subject must have been taken over. */
 SubjectId subject_base_taken(const SubjectBase *base, uint32_t ordinal);
 /* 0: the files lack the subject, or it has changed. hash: hash_slice of it. Asking for the same one
  * again is cheap. */
 SubjectId subject_base_find(SubjectBase *base, Slice subject, uint64_t hash);
-/* Of one that is not changed. */
+/* The subject must be unchanged. */
 SubjectEntry *subject_base_copy(SubjectBase *base, uint32_t ordinal);
-/* The same for whoever knows its text. */
+/* This works like subject_base_copy for a caller that knows the subject's text. */
 SubjectEntry *subject_base_copy_as(SubjectBase *base, uint32_t ordinal, Slice text);
 /* Only the text; good until the next call on base. */
 Slice subject_base_text(SubjectBase *base, uint32_t ordinal);

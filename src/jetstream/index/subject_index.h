@@ -83,7 +83,7 @@ void subject_index_done(SubjectIndex *index);
 
 /* 0 when there is none (an emptied one may still be found, with count 0). */
 SubjectId subject_index_find(SubjectIndex *index, Slice subject);
-/* The same, hash being hash_slice(subject). */
+/* The hash is hash_slice(subject). */
 SubjectId subject_index_find_hashed(const SubjectIndex *index, Slice subject, uint64_t hash);
 
 /* That will be asked for: begin to bring the way to it into the processor's caches; first one, some
@@ -102,9 +102,10 @@ SubjectId subject_index_add(SubjectIndex *index, Slice subject);
 /* Its count fell to 0. */
 void subject_index_emptied(SubjectIndex *index, SubjectId id);
 
-/* Of a subject that is only in the base: a copy, good until 96 more were asked for. */
+/* For a subject that is only in the base, the entry is a copy, which is good until 96 more were
+ * asked for. */
 SubjectEntry *subject_index_entry(const SubjectIndex *index, SubjectId id);
-/* The same by the subject's text; NULL when the subject has no message. */
+/* This finds the entry by the subject's text. It returns NULL when the subject has no message. */
 static inline const SubjectEntry *subject_index_live(SubjectIndex *index, Slice subject) {
     SubjectId id = subject_index_find(index, subject);
     const SubjectEntry *entry = id ? subject_index_entry(index, id) : NULL;
@@ -183,7 +184,7 @@ void subject_index_each_list(const SubjectIndex *index,
                              void (*each)(void *cookie, const SubjectId *ids, size_t count),
                              void *cookie);
 
-/* The same without the subjects that only the index file has. */
+/* This leaves out the subjects that only the index file has. */
 void subject_index_each_of_heap(const SubjectIndex *index,
                                 void (*each)(void *cookie, const SubjectId *ids, size_t count),
                                 void *cookie);

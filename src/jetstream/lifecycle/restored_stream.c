@@ -19,7 +19,7 @@ static bool looks_restored(const StreamAssignment *assigned) {
            assignment_marks(&assigned->assignment, assigned->own) & MARK_SEED;
 }
 
-/* Of a stream that wants several replicas. */
+/* The stream is one that wants several replicas. */
 static bool is_restored(const Stream *stream) {
     const StreamAssignment *assigned = stream->assigned;
 

@@ -28,11 +28,11 @@ typedef enum StreamGroupState {
 } StreamGroupState;
 
 typedef struct ServeFacts {
-    /* Of the server. */
+    /* These facts are the server's. */
     Membership membership;
     StartPhase start_phase;
     bool is_account_enabled;
-    /* Of the stream. */
+    /* These facts are the stream's. */
     StreamGroupState group;
     bool is_offline, is_leaving, predates_start;
     bool has_other_founder; /* by its assignment it has a group, and is not the seed of that */

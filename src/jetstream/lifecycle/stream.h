@@ -23,7 +23,7 @@ unsigned stream_obstacles(const Stream *stream);
 /* Whoever changes one of the ServeFacts calls this: a started stream then serves if it has no
  * obstacle, and else does not. Harmless when that is so already, and before stream_start. */
 void stream_update_serving(Stream *stream);
-/* The same for all streams of a worker. */
+/* This updates all streams of a worker. */
 void streams_update_serving(JetStream *js);
 /* The account's limits, or its usage table, have changed. */
 void stream_on_account(Stream *stream);
@@ -42,7 +42,8 @@ void stream_reveal(Stream *stream);
 /* Unsubscribes, answers the waiting requests, drops its bytes, frees. Consumers' requests get 409
  * Consumer Deleted. */
 void stream_delete(Stream *stream);
-/* The same when the stream lives on elsewhere: nobody is told that it is gone. */
+/* This takes the place of stream_delete when the stream lives on elsewhere: nobody is told that it
+ * is gone. */
 void stream_delete_replica(Stream *stream);
 /* It serves nobody any more, and its group may be given to another Stream. Its messages and
  * consumers stay readable until stream_delete_replica (journal/retire.h). */

@@ -171,7 +171,7 @@ static bool apply_prepared(Stream *stream, const Entry *entry) {
     return true;
 }
 
-/* Likewise. */
+/* It returns false if a search comes first. */
 static bool apply_published_ref(Stream *stream, const Entry *entry) {
     PubHeaders ask;
     if (entry->record->headers.len && may_take_steps(entry, stream)) {
@@ -184,7 +184,7 @@ static bool apply_published_ref(Stream *stream, const Entry *entry) {
     return true;
 }
 
-/* Likewise. */
+/* It returns false if a search comes first. */
 static bool apply_batch(Stream *stream, const Entry *entry) {
     if (may_take_steps(entry, stream) && !expected_search_prepare_batch(stream, entry->record))
         return false;

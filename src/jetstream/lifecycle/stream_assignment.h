@@ -6,7 +6,7 @@
 #include "jetstream/lifecycle/stream.h"
 #include "journal/raft/replica.h"
 
-/* Of a stream whose replicas have changed since it was created. */
+/* A stream has this if its replicas have changed since it was created. */
 typedef struct StreamAssignment {
     Stream *stream;
     Timer found_timer;
@@ -35,7 +35,7 @@ typedef struct StreamAssignment {
 /* Replicas are listed by age. An account pays for the oldest, as many as the stream is to have. */
 bool stream_replica_is_surplus(const Assignment *assignment, uint64_t replica);
 
-/* Of any member of the stream's group. */
+/* The replica may be any member of the stream's group. */
 static inline bool stream_has_read_replica(const Stream *stream, uint64_t replica) {
     return stream->assigned && assignment_marks(&stream->assigned->assignment, replica) & MARK_READ;
 }
@@ -57,7 +57,7 @@ bool stream_has_replaced_replica(const Stream *stream);
 bool stream_end_founding(Stream *stream, bool leads);
 /* GroupOps.accepts */
 bool stream_accepts(const JournalGroup *group, uint64_t from);
-/* Of a started stream without a replica: its group was founded long ago, and this copy is from the
- * time before. */
+/* A started stream without a replica is outdated if its group was founded long ago, and this copy
+ * is from the time before. */
 bool stream_is_outdated(const Stream *stream);
 void stream_assignment_free(Stream *stream);

@@ -116,7 +116,7 @@ static void add_name(Buf *path, Slice name) {
                    isalnum((unsigned char)name.ptr[i]) ? slice_from(name.ptr + i, 1) : LIT("_"));
 }
 
-/* The same replica gets the same path after a crash. */
+/* A replica gets the same path again after a crash. */
 static void make_path(DiscardedStream *discarded) {
     const Stream *stream = discarded->stream;
 

@@ -21,7 +21,7 @@ typedef struct Removal {
     RemovalCause cause;
     int64_t deleted_ns; /* messages up to this time are meant to go */
     char account[128];  /* for the log: the server may lack it. A longer name is cut */
-    /* Of a failover: the last message that the stream is known to have kept; 0: none. */
+    /* After a failover, this is the last message that the stream is known to have kept, or 0. */
     uint64_t kept_seq;
     int64_t kept_time_ns;
 } Removal;

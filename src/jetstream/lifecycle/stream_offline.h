@@ -8,7 +8,7 @@ enum { ACCEPTANCE_POLL_NS = 20 * 1000 * 1000, ACCEPTANCE_POLLS_PER_CHECKPOINT = 
 
 /* The cause and the next step. Static. */
 const char *stream_offline_text(const Stream *stream);
-/* The same for a server that has lost a part of its catalog; NULL: it has not. */
+/* This is the text for a server that has lost a part of its catalog, and NULL for any other. */
 const char *catalog_loss_text(const JetStream *js);
 /* Lies in the turn's arena. */
 ApiError stream_offline_error(const Stream *stream);
@@ -18,7 +18,8 @@ bool stream_offline_if_skipped(Stream *stream);
 
 /* STREAM.ACCEPT_LOSS. Answers when a checkpoint has what is left, and the stream serves again. */
 void api_on_stream_accept_loss(ApiCall *call);
-/* The same for all offline streams of this worker. Those that have their checkpoint serve again. */
+/* This accepts the loss of all offline streams of this worker. Those that have their checkpoint
+ * serve again. */
 void streams_begin_acceptance(JetStream *js);
 void streams_end_acceptance(JetStream *js);
 /* The stream is freed. */

@@ -61,7 +61,7 @@ static const Section sections[] = {
     {28, write_receipts_save, write_receipts_load},
     {4, schedules_save, schedules_load},
     {5, schedules_save_recurring, schedules_load_recurring},
-    /* Of this store alone: a fill leaves them out. */
+    /* These sections belong to this store alone, so a fill leaves them out. */
     {BLOBS_SECTION, stream_blobs_save, stream_blobs_load},
     {41, save_fill, load_fill},
     {42, stream_fingerprints_save, stream_fingerprints_load},

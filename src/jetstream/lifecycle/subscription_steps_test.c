@@ -99,7 +99,7 @@ static void create_beside_the_client(bool is_replicated) {
     assert_ptr_equal(world_find_stream("S")->group.home, world.port.home);
 }
 
-/* Of those that have not been seen. */
+/* Only the answers that have not been seen count. */
 static unsigned count_answers(const char *inbox, const char *part) {
     unsigned count = 0;
     for (const WorldReply *got = world.got + world.got_seen; got < world.got + world.got_count;

@@ -5,7 +5,7 @@
 #include "jetstream/message/messages.h"
 #include "store/log/blob_table.h"
 
-/* Of one live message. */
+/* Each live message that refers to a blob has one of these. */
 typedef struct BlobUse {
     Blob *blob; /* a reference */
     uint32_t headers_len;
@@ -24,7 +24,7 @@ typedef struct BlobMsg {
     uint32_t headers_len;
     Blob *blob;
 } BlobMsg;
-/* Of a live one. False: its blob is not known. */
+/* The message is live. False means that its blob is not known. */
 bool blob_msg_of(const Stream *stream, uint64_t seq, const MsgSlot *slot, Slice subject,
                  BlobMsg *out_msg);
 /* Bytes of its record. */
@@ -36,7 +36,7 @@ typedef struct BlobPart {
 } BlobPart;
 /* Whether that is a record of the blob. */
 bool blob_is_in(const Blob *blob, const Record *record, RecordBlob *out_entry);
-/* Of the blob itself: its bytes as they were published. ERR_CORRUPT: it is damaged. */
+/* This reads the blob's own bytes, as they were published. ERR_CORRUPT means that it is damaged. */
 MUST_CHECK Status blob_read(Stream *stream, Blob *blob, Slice *out_payload, Shared **out_owner,
                             BlobPart *out_part);
 /* Fills subject, headers, payload and hold. ERR_AGAIN: *out_missing is to be fetched first, then

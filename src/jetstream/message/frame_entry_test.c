@@ -17,7 +17,7 @@ static unsigned next_random(void) {
     return random_state >> 16;
 }
 
-/* Of a message like those of a real stream, or of noise. */
+/* The record has a message like those of a real stream, or noise. */
 static Shared *new_record(unsigned n, bool is_noise, size_t *out_len) {
     char subject[32], payload[600];
     int len = snprintf(payload, sizeof payload,

@@ -24,7 +24,8 @@ typedef struct GetOptions {
 /* *out_options is zero where nothing is asked. ERR_SYNTAX: *out_name is the header that cannot be
  * understood, borrowed from the block. */
 MUST_CHECK Status get_options_parse(Slice headers, GetOptions *out_options, Slice *out_name);
-/* The same, and a misspelt header fails too. *out_why then also names the right one, in arena. */
+/* This works like get_options_parse, and a misspelt header fails too. *out_why then also names the
+ * right one, in arena. */
 MUST_CHECK Status get_options_check(Slice headers, Arena *arena, GetOptions *out_options,
                                     Slice *out_why);
 

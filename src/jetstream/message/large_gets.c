@@ -10,8 +10,9 @@ enum {
     LARGE_BYTES = 16 * 1024,
     /* An answer may still be on its way to its connection's worker for so long. */
     POLL_MS = 5,
-    /* Of the limit, for answers that are not written yet. Beyond the first share, only clients that
-     * keep up get more. Clients are closed at a quarter (conn_set_pending_total_max). */
+    /* Answers that are not written yet may take these shares of the limit. Beyond the first share,
+     * only clients that keep up get more. Clients are closed at a quarter
+     * (conn_set_pending_total_max). */
     FREE_SHARE = 16,
     UNSENT_SHARE_MAX = 8,
 };

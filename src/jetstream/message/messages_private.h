@@ -46,7 +46,8 @@ typedef struct Messages {
     Task turn_task, input_task;
     Timer large_get_timer;
     size_t state_wait_count, lead_wait_count;
-    /* Of Search. The first of searches and the first of scans take a step in each turn. */
+    /* These are lists of Search. The first of searches and the first of scans take a step in each
+     * turn. */
     List searches, scans, found;
     size_t search_count; /* of searches and scans */
     Task search_task;
@@ -61,7 +62,8 @@ typedef struct Messages {
     Map64 blob_uses;                /* seq -> BlobUse (blob_read.h) */
 } Messages;
 
-/* Of one seek along a subject's chain; beyond them, a search scans the pages. */
+/* One seek along a subject's chain takes at most so many steps. Beyond them, a search scans the
+ * pages. */
 enum { SEEK_STEPS_MAX = 2048 };
 
 /* What a search has found. */

@@ -19,7 +19,7 @@ extern const JsonSchema MSG_QUERY_SCHEMA;
 
 /* Where it begins: seq, or that of start_time. */
 uint64_t msg_query_start(const MsgQuery *query, Stream *stream);
-/* Of multi_last: where it ends, by up_to_seq, up_to_time or the stream. */
+/* This says where multi_last ends: by up_to_seq, up_to_time or the stream. */
 uint64_t msg_query_upto(const MsgQuery *query, Stream *stream);
 /* The one message; 0 = none is known to match, a seq that was asked for may be gone. */
 uint64_t msg_query_find(const MsgQuery *query, Stream *stream);

@@ -12,7 +12,7 @@ bool stream_index_try(Stream *stream, IndexLookups *lookups, void *cookie);
 
 /* Tries the message's slot and its subject. True also if it is not stored. */
 bool stream_index_has_message(Stream *stream, uint64_t seq);
-/* The same for one of many ascending sequences. *last_page is 0 at first. */
+/* This tries one of many ascending sequences. *last_page is 0 at first. */
 bool stream_index_has_next(Stream *stream, uint64_t seq, uint64_t *last_page);
 /* Tries the subject, its last message, and what the removal of its oldest ones needs. */
 bool stream_index_has_subject(Stream *stream, Slice subject, unsigned oldest);

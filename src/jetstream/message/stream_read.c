@@ -23,7 +23,7 @@ enum {
 
 #define UNASKED_NS ((uint64_t)60 * NS_PER_S)
 
-/* Of a message kept in memory, before subject, headers, payload. */
+/* A message that is kept in memory begins with this, before its subject, headers and payload. */
 typedef struct HeapMsg {
     uint32_t headers_len;
     uint32_t subject_len;
@@ -376,7 +376,7 @@ Status stream_read_damaged(Stream *stream, uint64_t seq, BlobPart *out_missing) 
         status = read_record(stream, seq, slot, &record, &msg.owner);
         if (status != OK)
             return status;
-        /* Of an entry that a start could not apply, the index only guesses the time. */
+        /* The index only guesses the time of an entry that a start could not apply. */
         if (record.time_ns == slot->time_ns)
             mark_healed(stream, seq);
         else

@@ -145,7 +145,7 @@ MUST_CHECK Status stream_read(Stream *stream, uint64_t seq, StoredMsg *out_msg);
 /* Brings seq (and what follows it) into memory, then ends the wait, in a later turn. A part of the
  * stream may ignore any end but WAIT_READY: it is freed with the stream. */
 void stream_fetch(Stream *stream, uint64_t seq, Wait *wait);
-/* Of a replicated stream: a fetch has waited for the disk for 2 s, and still does. */
+/* A fetch of this replicated stream has waited for the disk for 2 s, and still does. */
 bool stream_has_slow_fetch(const Stream *stream);
 
 /* Filters: zero patterns = everything. Patterns are borrowed. */
@@ -159,8 +159,8 @@ bool filters_match(const Filters *filters, Slice subject);
 /* First live sequence >= from whose subject matches; 0 when there is none. Jumps by subject for
  * literal filters. */
 uint64_t stream_next(Stream *stream, const Filters *filters, uint64_t from);
-/* The same, if that is quick. False: it takes a search (stream_search.h). Its looks count
- * against the turn's budget. */
+/* This works like stream_next, if that is quick. False means that it takes a search
+ * (stream_search.h). Its looks count against the turn's budget. */
 bool stream_next_nearby(Stream *stream, const Filters *filters, uint64_t from, uint64_t *out_seq);
 /* True when they cover every message that is there; false may be wrong. Then the next one is that
  * of the next call. */
@@ -169,7 +169,8 @@ uint64_t stream_next_of_all(const Stream *stream, uint64_t from);
 /* Newest live sequence (at or below upto; 0 = any) of a matching subject; 0 when there is none.
  * O(1) for literals when upto is 0. */
 uint64_t stream_last(Stream *stream, const Filters *filters, uint64_t upto);
-/* The same with upto 0, if that is quick. False: it takes a search (stream_search.h). */
+/* This works like stream_last with upto 0, if that is quick. False means that it takes a search
+ * (stream_search.h). */
 bool stream_last_nearby(Stream *stream, const Filters *filters, uint64_t *out_seq);
 /* First live sequence stored at or after the time; last_seq + 1 when there is none. O(log n). */
 uint64_t stream_seq_at_time(Stream *stream, int64_t time_ns);
@@ -185,8 +186,8 @@ uint64_t stream_first_of_lasts(Stream *stream, const Filters *filters);
  */
 size_t stream_few_last_per_subject(Stream *stream, const Filters *filters, uint64_t upto,
                                    uint64_t from, size_t max, uint64_t **out_seqs);
-/* The same in steps: looks at up to max messages from *at on, and returns how many of them it put
- * into out_seqs. *at is where to go on; 0 at the end. */
+/* This finds them in steps: it looks at up to max messages from *at on, and returns how many of
+ * them it put into out_seqs. *at is where to go on, and 0 at the end. */
 size_t stream_some_lasts(Stream *stream, const Filters *filters, uint64_t *at, uint64_t upto,
                          size_t max, uint64_t *out_seqs);
 /* About how many subjects a search by these filters looks at. 0: no more than few, or a small share
@@ -197,11 +198,12 @@ typedef struct SubjectState {
     Slice subject;
     uint64_t count, first_seq, last_seq;
 } SubjectState;
-/* Of one literal subject; count 0: it has no messages. O(1). */
+/* The subject is a literal, and a count of 0 means that it has no messages. This costs O(1). */
 void stream_subject_state(Stream *stream, Slice subject, SubjectState *out_state);
 /* Now, but never before an entry's time: the time that the next entry gets at the earliest. */
 int64_t stream_clock(Stream *stream);
-/* The same for the delays of redeliveries. It does not stand still for JetStream.awaits_clock. */
+/* This is the clock for the delays of redeliveries. It does not stand still for
+ * JetStream.awaits_clock. */
 int64_t stream_delay_clock(Stream *stream);
 /* Subject of a live message without reading it; borrowed until the stream changes, or 128 more
  * were asked for. ERR_NOT_FOUND. */

@@ -21,7 +21,7 @@ enum {
     LOOKS_PER_FILTER = 8,
     LOOKS_PER_LINK = 4,     /* of a chain */
     HOLDING_STEPS_MAX = 16, /* then a search becomes a scan, if it can */
-    /* The same for a count that needs no chains, which would take far longer as a scan. */
+    /* This limit holds for a count that needs no chains, which would take far longer as a scan. */
     SUMMING_STEPS_MAX = 128,
     LINKS_MAX = HOLDING_STEPS_MAX * LOOKS_PER_STEP / LOOKS_PER_LINK,
     RESTARTS_MAX = 3,  /* then the search takes one turn, however long */

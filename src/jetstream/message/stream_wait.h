@@ -55,5 +55,6 @@ MUST_CHECK Status stream_wait_for_state(Stream *stream, StateWait *wait, int64_t
  * taken call, and runs it again when a majority has confirmed the lead; else the answer is 10008.
  */
 bool stream_confirm_lead(Stream *stream, ApiCall *call);
-/* The same if earlier calls wait for that, so that this one does not overtake them. */
+/* This takes call only if earlier calls wait for a confirmation, so that it does not overtake
+ * them. */
 bool stream_queue_behind_confirmations(Stream *stream, ApiCall *call);

@@ -43,7 +43,7 @@ typedef struct Hasher Hasher;
 Hasher *hasher_new(DigestSet kinds);
 void hasher_free(Hasher *hasher);
 void hasher_update(Hasher *hasher, Slice bytes);
-/* Of the bytes so far; the hasher can go on. */
+/* The digests are those of the bytes so far, and the hasher can go on. */
 void hasher_result(const Hasher *hasher, Digests *out);
 /* The state of its SHA-256, in a form that is the same on all machines and releases. */
 void hasher_save_sha256(const Hasher *hasher, Buf *out);

@@ -81,7 +81,7 @@ typedef struct ObjectAccess {
 /* Either the key's grants and the user's permissions both allow it, or the policy in access->rules
  * does. name: of the object, or the prefix of a listing. A missing permission is logged. */
 bool object_is_permitted(const ObjectAccess *access, ObjectRight right, Slice name);
-/* The same decision without the log. */
+/* This decides in the same way, and logs nothing. */
 bool object_would_be_permitted(const ObjectAccess *access, ObjectRight right, Slice name);
 
 /* The results of these three lie in arena. */
@@ -161,7 +161,7 @@ static inline void object_info_set_message(ObjectInfo *info, uint64_t seq, int64
 /* Its texts lie in json or in arena. object_info_set_message completes it. A header with several
  * values gives several pairs. ERR_CORRUPT: no client writes such a description. */
 MUST_CHECK Status object_info_parse(Slice json, Arena *arena, ObjectInfo *out_info);
-/* The same without attributes and parts, which may take 300 KB: for listings and conditions. */
+/* This leaves out attributes and parts, which may take 300 KB. Listings and conditions use it. */
 MUST_CHECK Status object_info_parse_brief(Slice json, Arena *arena, ObjectInfo *out_info);
 /* "mtime" is info->time_ns, or now if that is 0. Parts ascend by number. */
 void object_info_write(Buf *out, Slice bucket, const ObjectInfo *info);

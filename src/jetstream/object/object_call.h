@@ -90,10 +90,10 @@ struct ObjectCall {
  * shuts down, calls become idle without done. */
 void object_call_send(ObjectCall *call, const ObjectAccess *access, const ObjectVerb *verb,
                       const ObjectMessage *request);
-/* The same for a write that the leader has asked to send again. It keeps its history. */
+/* This sends a write again when the leader has asked for that. The call keeps its history. */
 void object_call_repeat(ObjectCall *call, const ObjectAccess *access, const ObjectVerb *verb,
                         const ObjectMessage *request);
 /* done is not called. The leader may still act. Harmless when idle. */
 void object_call_cancel(ObjectCall *call);
-/* The same, but the call goes on as one that nobody waits for. */
+/* This works like object_call_cancel, but the call goes on as one that nobody waits for. */
 void object_call_detach(ObjectCall *call);

@@ -42,13 +42,14 @@ void object_store_load(ObjectStep *step, ApiCall *call, Stream *stream, Slice su
  * stored. */
 void object_store_write(ObjectStep *step, ApiCall *call, Stream *stream, const TxnOp *ops,
                         size_t count);
-/* The same, and the transaction leaves receipt if that has an id. is_delete: it replaces an object
- * by a marker, and so passes the storage limits. */
+/* This works like object_store_write, and the transaction leaves receipt if that has an id. With
+ * is_delete it replaces an object by a marker, and so passes the storage limits. */
 void object_store_commit(ObjectStep *step, ApiCall *call, Stream *stream, const TxnOp *ops,
                          size_t count, const WriteReceipt *receipt, bool is_delete);
 /* Removes the messages that match filter; with before_seq, only those below it. */
 void object_store_purge(ObjectStep *step, ApiCall *call, Stream *stream, Slice filter,
                         uint64_t before_seq);
-/* The same. If it removes a message, it leaves the receipt, unless that has no id. */
+/* This works like object_store_purge. If it removes a message, it leaves the receipt, unless that
+ * has no id. */
 void object_store_commit_purge(ObjectStep *step, ApiCall *call, Stream *stream, Slice filter,
                                uint64_t before_seq, const WriteReceipt *receipt);

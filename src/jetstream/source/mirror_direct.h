@@ -18,7 +18,7 @@ void mirror_direct_free(MirrorDirect *direct);
 
 /* Hands a DIRECT.GET of that stream to a mirror; false: there is none that can answer it. */
 bool mirror_direct_pass(Account *account, Slice origin, const Message *message);
-/* The same, but only to a current mirror in the cluster of this server. */
+/* This hands it only to a current mirror in the cluster of this server. */
 bool mirror_direct_pass_in_cluster(const JetStream *js, Account *account, Slice origin,
                                    const Message *message);
 /* The mirror lacks so many messages of its origin; UINT64_MAX: it does not follow. */
@@ -26,6 +26,7 @@ void mirror_direct_note_lag(Stream *mirror, uint64_t lag);
 
 /* A mirror tells an origin on this server that it takes a share of its gets (direct_share.h). */
 void mirror_direct_offer(Stream *mirror);
-/* Of an origin with Stream.direct_mirrors: the group whose turn it is; 0 = the origin's own. */
+/* For an origin with Stream.direct_mirrors, this returns the group whose turn it is. 0 means the
+ * origin's own. */
 uint32_t direct_mirrors_next(Stream *origin);
 void direct_mirrors_remove(Stream *origin, uint32_t mirror);

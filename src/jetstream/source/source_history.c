@@ -28,7 +28,7 @@ static const SourcePosition *position_of(const SourceOrigin *source) {
                                  source->is_mirror ? MIRROR_POSITION_KEY : source->key);
 }
 
-/* Of a mirror that has copied nothing since it was restored or upgraded. */
+/* The mirror has copied nothing since it was restored or upgraded. */
 static SourcePosition newest_of_mirror(const SourceOrigin *source) {
     const Stream *stream = source_stream(source);
     const uint64_t last = stream->state.last_seq, seq = msg_index_prev(stream->index, last);

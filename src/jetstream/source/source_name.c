@@ -60,7 +60,7 @@ static bool shares_origin(const SourceOrigin *source) {
     return count > 1;
 }
 
-/* Of a source. nats-server names a mirror's consumer as we do. */
+/* Only a source needs this, since nats-server names a mirror's consumer as we do. */
 static void name_as_nats_server(const SourceOrigin *source, char out[SOURCE_NAME_MAX]) {
     const Stream *stream = source_stream(source);
     char hash[ACCOUNT_HASH_LEN];

@@ -12,7 +12,8 @@
 enum {
     SOURCE_NAME_MAX = 32,
     SOURCE_TOKEN_LEN = 8,
-    /* Of one stream. A try takes some 15 microseconds, and leaves the rest to clients. */
+    /* The rate is that of one stream. A try takes some 15 microseconds, and leaves the rest to
+     * clients. */
     SOURCE_STARTS_PER_MS = 16,
 };
 
@@ -181,7 +182,7 @@ void source_origin_stop(SourceOrigin *source);
 void source_origin_settled(SourceOrigin *source);
 
 /* source_history.c */
-/* Of the applied state; zeros: none. */
+/* The position is that of the applied state, and all zeros if there is none. */
 SourcePosition source_last_copied(const SourceOrigin *source);
 /* Appends the header that names it, if there is one. */
 void source_write_last_copied(const SourceOrigin *source, Buf *headers);
@@ -198,8 +199,8 @@ bool source_contradicts_copies(const SourceOrigin *source, uint64_t seq, int64_t
 bool source_check_delivery(SourceOrigin *source, uint64_t seq, int64_t time_ns);
 
 /* source_link.c */
-/* Of a source with an API of its own. True: somebody is there to be asked who was not there, or not
- * all the time, since the last call. */
+/* The source has an API of its own. True means that somebody is there to be asked who was not
+ * there, or not all the time, since the last call. */
 bool source_find_new_link(SourceOrigin *source);
 void source_forget_link(SourceOrigin *source);
 /* The origin's account, if the origin is in this server's JetStream; else NULL. */
@@ -224,7 +225,7 @@ void source_delete_consumer(SourceOrigin *source, Slice name);
 void source_note_error(SourceOrigin *source, uint16_t http, uint16_t code, Slice text);
 
 /* source_name.c */
-/* The same for the same source of the same stream. */
+/* One source of one stream always gets the same name. */
 void source_write_name(SourceOrigin *source);
 /* Call it when the origin has made the consumer, which keeps the messages from then on. */
 void source_delete_former_consumers(SourceOrigin *source);

@@ -13,7 +13,8 @@ enum { MIRROR_POSITION_KEY = 1 };
 
 typedef struct SourcePosition {
     uint64_t key, seq; /* last sequence of the origin that was copied or passed over */
-    /* Of that message in the origin; 0 = not known. With seq 0 the source resumes after it. */
+    /* This is that message's time in the origin, or 0 if it is not known. With seq 0 the source
+     * resumes after it. */
     int64_t time_ns;
     char identity[SOURCE_IDENTITY_LEN];
 } SourcePosition;

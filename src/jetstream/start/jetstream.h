@@ -10,7 +10,8 @@
  * stays the caller's and must live on. Logs what recovery found. The same errors as log_open. */
 MUST_CHECK Status jetstream_open(const JetStreamOptions *options, Worker **all,
                                  JournalStore **out_store);
-/* The same, but ERR_AGAIN where it would give up a checkpoint or a record and begin again. */
+/* This works like jetstream_open, but returns ERR_AGAIN where that would give up a checkpoint or a
+ * record and begin again. */
 MUST_CHECK Status jetstream_open_once(const JetStreamOptions *options, Worker **all,
                                       JournalStore **out_store);
 /* The buses have more accounts, or the options' limits or account_is_enabled have changed, both as

@@ -64,7 +64,8 @@ static bool has_pattern(const ExpectedSearch *expected, Slice pattern) {
     return false;
 }
 
-/* Of the next member from *at on that needs a search which expected lacks; empty: there is none. */
+/* This returns the pattern of the next member from *at on that needs a search which expected lacks.
+ * It is empty if there is none. */
 static Slice next_pattern(Stream *stream, const Record *batch, const ExpectedSearch *expected,
                           size_t *at) {
     Record member;

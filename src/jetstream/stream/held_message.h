@@ -9,7 +9,7 @@ typedef struct HeldMessage {
     char text[]; /* subject, reply, headers, payload, author */
 } HeldMessage;
 
-/* Of the messages that share a limit. */
+/* These count the messages that share a limit. */
 typedef struct HeldTotals {
     size_t count, bytes;
 } HeldTotals;
@@ -17,7 +17,7 @@ typedef struct HeldTotals {
 /* Appends a copy to list. Beyond the stream's in-flight limits or SHARE_HELD, it replies 10167 with
  * status 429 instead. */
 void held_message_add(Stream *stream, HeldTotals *totals, List *list, const Message *message);
-/* The same without a limit. */
+/* This appends the copy without a limit. */
 void held_message_keep(HeldTotals *totals, List *list, const Message *message);
 /* Takes it out of its list too. */
 void held_message_free(HeldTotals *totals, HeldMessage *held);

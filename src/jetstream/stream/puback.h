@@ -10,7 +10,7 @@ char *puback_prefix(Slice stream, Slice domain, size_t *out_len);
 
 /* To reply when it is not empty and the stream acks. */
 void puback_send(Stream *stream, Slice reply, uint64_t seq, bool is_duplicate);
-/* Of a counter: with the total that payload says. */
+/* A counter's ack has the total that payload says. */
 void puback_send_counted(Stream *stream, Slice reply, uint64_t seq, Slice payload);
 void puback_refuse(Stream *stream, Slice reply, ApiError error);
 /* For a leader that has decided by its state: it answers only when a majority has confirmed its

@@ -266,7 +266,8 @@ MUST_CHECK Status stream_load_places(Stream *stream, Slice *from);
 /* A message that is no record. seq is above all others. */
 void stream_load_in_heap(Stream *stream, uint64_t seq, int64_t time_ns, Slice subject,
                          Slice headers, Slice payload);
-/* The same for one with its record. False: that is no message, and nothing was added. */
+/* This loads a message with its record. False means that the record is no message, and nothing was
+ * added. */
 bool stream_load_record(Stream *stream, uint64_t seq, LogPosition place, const Record *record);
 /* Logs that a start could not read so many messages, if any. */
 void stream_log_unreadable(const Stream *stream, uint64_t count, uint64_t first_seq);

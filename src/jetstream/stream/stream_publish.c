@@ -318,8 +318,8 @@ static bool is_expected_stream(Slice name, void *cookie) {
     return slice_equal(name, LIT("Nats-Expected-Stream"));
 }
 
-/* Of a stored key (RESTRICT_EXPECTED). The message without that header, for the turn; NULL: it is
- * refused. */
+/* The message comes from a stored key (RESTRICT_EXPECTED). The result lacks that header and lasts
+ * for the turn. NULL means that it is refused. */
 static const Message *lift_restriction(Stream *stream, const Message *message, Slice expected) {
     const Slice lack =
         restriction_check_expected(stream->group.home, expected, stream_name(stream));

@@ -82,7 +82,7 @@ static void count_step(Stream *stream) {
     steps++;
 }
 
-/* Of 40,000 messages, one of four is of each of a, b, c and x. */
+/* The stream has 40,000 messages, a quarter for each of a, b, c and x. */
 static void long_purges_go_in_steps(void **state) {
     (void)state;
     static const struct {

@@ -35,7 +35,7 @@ typedef struct Entry {
 /* ---- stream_publish.c: drafts ---- */
 
 void stream_on_publish(Stream *stream, const Message *message);
-/* The same for a message that the stream has held back itself. */
+/* This takes a message that the stream has held back itself. */
 void stream_take_publish(Stream *stream, const Message *message);
 bool stream_is_crowded(const Stream *stream);
 /* More is on its way to the log than shall be. */
@@ -78,8 +78,8 @@ typedef struct PubVerdict {
 } PubVerdict;
 /* From the applied state alone. */
 void stream_decide(const PubCase *pub, PubVerdict *out_verdict);
-/* The same when nothing is in flight: what the state refuses now, it would refuse then. False: the
- * verdict is known already, an error or is_duplicate. */
+/* This decides when nothing is in flight: what the state refuses now, it would refuse then. False
+ * means that the verdict is known already, an error or is_duplicate. */
 bool stream_admit(Stream *stream, const Record *draft, const PubHeaders *ask,
                   PubVerdict *out_verdict);
 /* As if it were published now, without doing so: for traces. */
@@ -153,7 +153,7 @@ void stream_tell_trace(Stream *stream, const ProposalContext *context, const Rec
 
 /* stream_note_completed of a RECORD_COPY, which may refer to a blob. */
 void stream_copy_completed(Stream *stream, const Record *record);
-/* Of a RECORD_COPY that brings message. */
+/* The entry is a RECORD_COPY that brings message. */
 StoreMsg stream_copy_of(const Entry *entry, const Record *message, const PubHeaders *ask);
 /* RECORD_COPY of a restored message; RECORD_SKIP. */
 void stream_apply_copy(Stream *stream, const Entry *entry);

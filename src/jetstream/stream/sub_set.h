@@ -28,7 +28,7 @@ bool sub_set_shrink(SubSet *set);
 /* These take the set, which may be NULL. */
 /* Removes its subscriptions at once. */
 void sub_set_remove(SubSet *set);
-/* The same, but very many go in steps, while the set is idle. */
+/* This removes them too, but very many go in steps, while the set is idle. */
 void sub_set_orphan(SubSet *set, bool is_mute);
 /* When it is empty, or the bus goes too and frees the subscriptions. */
 void sub_set_free(SubSet *set);

@@ -11,7 +11,7 @@
 #include "jetstream/stream/update_line.h"
 
 enum {
-    /* Of one stream: further updates are appended. */
+    /* These limits are those of one stream. Further updates are appended. */
     WAITING_MAX = 10000,
     WAITING_BYTES_MAX = 32 * 1024 * 1024,
 };

@@ -15,8 +15,8 @@ typedef struct UpdateRace UpdateRace;
 /* True: the draft must lose. The race has taken it, and answers it later. */
 bool update_race_is_lost(Stream *stream, const Record *draft, const PubHeaders *ask,
                          const ProposalContext *context);
-/* The same for one that the state refuses already, while others stand in line (update_line.h). ask
- * may be NULL. */
+/* This works like update_race_is_lost for a draft that the state refuses already, while others
+ * stand in line (update_line.h). ask may be NULL. */
 bool update_race_stands_in_line(Stream *stream, const Record *draft, const PubHeaders *ask,
                                 Slice reply, const PubVerdict *verdict);
 /* Before a draft with headers is proposed, and after it: whether others are to wait for it. */

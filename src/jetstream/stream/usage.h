@@ -32,7 +32,7 @@ void usage_complete(Stream *stream, const Record *record);
 
 /* What an account holds on this server in streams with `tier` replicas; tier 0: in all. */
 uint64_t usage_of_account(const JetStream *js, size_t account, unsigned tier, Storage storage);
-/* The same on all servers, as it counts against the account's limit, or that of the tier. */
+/* This is the sum of all servers, as it counts against the account's limit, or that of the tier. */
 uint64_t usage_of_account_in_cluster(const JetStream *js, size_t account, unsigned tier,
                                      Storage storage);
 /* What all accounts hold here, with surplus replicas. */

@@ -34,7 +34,7 @@ typedef struct TakeoverPeer {
 
 typedef enum RestoreGoal { GOAL_STREAM, GOAL_PLACEHOLDER, GOAL_LEFT_OUT } RestoreGoal;
 
-/* Of one stream of the plan. */
+/* Each stream of the plan has one of these. */
 typedef struct StreamRestore {
     PlannedArchive *archive; /* NULL: none is under way */
     uint64_t due_ns;         /* of the next request, or of the next try */
@@ -78,7 +78,7 @@ void takeover_on_message(CatalogTakeover *hooks, Slice server, Slice body);
 void takeover_tell_status(const ClusterTakeover *takeover, Slice server);
 /* Asks the meta leader for a hidden stream on this server. The request may be lost. */
 void takeover_request_stream(ClusterTakeover *takeover, Slice account, const StreamConfig *config);
-/* Likewise, for a placeholder. */
+/* This asks for a placeholder in the same way. */
 void takeover_request_placeholder(ClusterTakeover *takeover, const InventoryItem *assignment,
                                   const StreamConfig *config);
 /* That server's inventory is here, or none will come. */
@@ -97,7 +97,8 @@ bool takeover_late_awaits_server(const ClusterTakeover *takeover, const Inventor
 bool takeover_late_wants(const ClusterTakeover *takeover, const PlanChoice *choice);
 
 /* cluster_takeover_restore.c */
-/* Of the item's stream in the catalog. 0: there is none, or only a placeholder. */
+/* This is the group of the item's stream in the catalog. It is 0 if there is none, or only a
+ * placeholder. */
 uint32_t takeover_group_of(const ClusterTakeover *takeover, const InventoryItem *item);
 /* Goes on with the restores that are under way. */
 void takeover_tend_restores(ClusterTakeover *takeover);

@@ -118,7 +118,7 @@ static InventoryItem of_consumer(const ArchiveItem *read) {
                                         state->floor_sseq, UINT64_MAX - state->pending_count}};
 }
 
-/* Of whole replicas with the same end, the one with fewer messages has seen more removals. */
+/* If whole replicas have the same end, the one with fewer messages has seen more removals. */
 static InventoryItem of_stream(const TakeoverStream *stream) {
     const bool is_whole = stream->report.problem_count == 0;
     const uint64_t messages = stream->report.messages;

@@ -23,7 +23,7 @@ typedef struct InventoryItem {
     Slice config;                    /* JSON; empty for the replica of a stream */
     Slice cluster, peers;            /* of the assignment of a stream, as in NatsAssignment */
     int64_t assigned_ns; /* when it was created, by this member's meta group; 0: not known */
-    /* Of two replicas, the first number that differs is higher in the newer one. */
+    /* The first number that differs between two replicas is higher in the newer one. */
     uint64_t progress[PROGRESS_LEN];
     ArchiveConsumer state;
 } InventoryItem;

@@ -26,7 +26,7 @@ MUST_CHECK Status nats_key_open(const CipherOptions *options, Slice account, Sli
 /* Replaces what a small file held by what it says; nothing happens without encryption. ERR_CORRUPT.
  */
 MUST_CHECK Status nats_key_unseal(const NatsKey *key, Buf *file);
-/* The same of a block. ERR_MEMORY. */
+/* This replaces a block by what it says. It can fail with ERR_MEMORY. */
 MUST_CHECK Status nats_key_decrypt(const NatsKey *key, Buf *block);
 /* Leaves nothing of it in memory. */
 void nats_key_forget(NatsKey *key);

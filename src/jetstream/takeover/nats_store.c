@@ -37,7 +37,7 @@ static const char *join(Arena *arena, const char *dir, Slice name) {
     return copy;
 }
 
-/* Of files that go while they are counted: 0. */
+/* A file that goes while it is counted has 0 bytes. */
 static uint64_t size_of(const char *path) {
     uint64_t bytes = 0;
     return path_file_bytes(path, &bytes) == OK ? bytes : 0;

@@ -52,7 +52,8 @@ MUST_CHECK bool takeover_open_stream(const Takeover *takeover, TakeoverStream *s
 
 /* Reads everything and makes nothing. */
 void takeover_look(Takeover *takeover);
-/* The same, and shows each item to visit. Ends early with takeover->status ERR_CLOSED. */
+/* takeover_look can also show each item to a visitor. It ends early with takeover->status
+ * ERR_CLOSED. */
 typedef void TakeoverVisit(void *cookie, const TakeoverStream *stream, const ArchiveItem *item);
 void takeover_read_all(Takeover *takeover, TakeoverVisit *visit, void *cookie);
 /* Corrects what earlier versions of nats-server accepted, as later ones do when they start. */
@@ -64,7 +65,7 @@ MUST_CHECK Status takeover_run(Takeover *takeover);
 typedef struct TakeoverCounts {
     uint64_t streams, consumers, messages, bytes;
 } TakeoverCounts;
-/* Of the streams that were made, or would be. */
+/* This counts the streams that were made, or would be. */
 TakeoverCounts takeover_count(const Takeover *takeover);
 /* What could not be read or made, a line each: "account=A stream=S: <file>: <why>". */
 uint64_t takeover_write_problems(const Takeover *takeover, Buf *out);

@@ -7,7 +7,7 @@
 
 #include "jetstream/takeover/inventory.h"
 
-/* Of a stream or a consumer; one of the two may be NULL. */
+/* The choice is made for a stream or a consumer. One of the two items may be NULL. */
 typedef struct PlanChoice {
     const InventoryItem *assignment; /* the newest */
     const InventoryItem *replica;    /* likewise */

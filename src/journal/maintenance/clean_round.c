@@ -11,7 +11,7 @@
 #include "store/log/log_space.h"
 
 enum {
-    /* Of a turn: groups that have nothing there are passed quickly. */
+    /* A round takes so much of a turn. Groups that have nothing there are passed quickly. */
     ROUND_SLICE_NS = 100 * 1000,
     ROUND_ENTRY_BYTES = 256 * 1024,
     /* A log that needs space is cleaned in pieces of up to so many entries. */

@@ -12,8 +12,8 @@ enum {
     RETRY_MS = 30 * 1000,
 };
 
-/* Of records that can be moved now. Small ones grow by it, and deletes keep their room. After a
- * crash in the middle of a part, the remaining third must be enough to go on. */
+/* Records of so many bytes can be moved now. Small ones grow by it, and deletes keep their room.
+ * After a crash in the middle of a part, the remaining third must be enough to go on. */
 static uint64_t movable_bytes(const JournalStore *store) {
     const SpaceBudget budget = store_space_budget(store->space);
     const uint64_t room = log_room(store->log);

@@ -38,7 +38,7 @@ enum {
      * many segments that no upload of one interval is a large share of it. */
     CLEAN_MEASURES_PER_SEGMENT = 8,
     CLEAN_MEASURED_SEGMENTS = 64,
-    /* Of log that one round takes. */
+    /* One round takes so much log. */
     CLEAN_ROUND_BYTES = 256 * 1024 * 1024,
     /* What one round of sharing reads and writes while clients write. */
     CLEAN_SHARE_BUSY_BYTES = 64 * 1024 * 1024,

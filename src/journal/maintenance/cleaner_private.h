@@ -125,7 +125,7 @@ void cleaner_append_filler(Cleaner *cleaner);
 
 /* --- clean_room.c --- */
 
-/* Of the segments of a round, whatever the room. Any thread. */
+/* The segments of a round have at most so much live data, whatever the room. Any thread may ask. */
 uint64_t cleaner_live_bytes_max(const JournalStore *store);
 /* Checkpoints would free a segment, or let one be cleaned. */
 bool cleaner_awaits_checkpoints(const Cleaner *cleaner, const Look *seen, bool is_low);

@@ -6,13 +6,13 @@
 #include "store/format/witness_file.h"
 
 typedef struct WitnessMessage {
-    /* Of the sender. */
+    /* These describe the sender. */
     uint64_t run;         /* random for each start */
     uint64_t start_block; /* of that run; 0 when a peer has shown it a loss */
     uint64_t last_block;
     bool has_recovered; /* it had forgotten something */
     bool is_waiting;    /* for its peers */
-    /* Of the receiver. */
+    /* These describe the receiver. */
     uint64_t known_run, known_block; /* as the sender remembers them */
     bool is_unheard;                 /* the sender has not heard from it yet, and wants an answer */
     bool was_missed;                 /* the sender has voted without hearing from it */

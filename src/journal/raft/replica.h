@@ -49,7 +49,7 @@ uint64_t journal_term(const JournalGroup *group);
  * unknown): the leader has announced some that are not applied here, is new, or is there and this
  * replica does not hear it. */
 bool journal_is_behind(const JournalGroup *group, uint32_t leader_server, uint64_t leader_term);
-/* Of a follower: if it is behind, then only by the commits that were announced to it. */
+/* If this follower is behind, then only by the commits that were announced to it. */
 bool journal_hears_commits(const JournalGroup *group);
 /* A third server has said that the entry is committed. It counts like a commit notice. */
 void journal_note_commit(JournalGroup *group, uint64_t index);
@@ -67,8 +67,8 @@ uint64_t journal_replica(const JournalGroup *group);
 /* Lists the members as of the applied state, at most max; returns how many there are. */
 size_t journal_members(const JournalGroup *group, ConsensusMember *list, size_t max);
 
-/* The same with the progress of each. Only the leader knows that: a follower reports all as active
- * while it knows a leader. */
+/* This lists the members with the progress of each. Only the leader knows that: a follower reports
+ * all as active while it knows a leader. */
 size_t journal_progress(const JournalGroup *group, ConsensusProgress *list, size_t max);
 
 /* For the leader; statuses are those of consensus_change and consensus_transfer. A change is done

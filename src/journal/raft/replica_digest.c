@@ -25,7 +25,7 @@ static Digest *find(const Replica *replica, uint64_t member) {
     return NULL;
 }
 
-/* Of one index. */
+/* Both digests belong to one index. */
 static bool differ(const Digest *a, const Digest *b) {
     return a->hash != b->hash ||
            (a->chain.first == b->chain.first && a->chain.hash != b->chain.hash);

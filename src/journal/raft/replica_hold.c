@@ -5,7 +5,8 @@
 #include "base/mem.h"
 #include "journal/group_share.h"
 
-/* Of one worker. Beyond it a follower writes its oldest appends before their turn. */
+/* The limit is that of one worker. Beyond it a follower writes its oldest appends before their
+ * turn. */
 enum { HELD_BYTES_MAX = 32 * 1024 * 1024 };
 
 typedef struct HeldAppend {

@@ -327,7 +327,8 @@ void replicas_free(List *list);
 void replica_schedule(Replica *replica);
 /* It contradicts itself: it takes part in nothing until a fill has healed it. why: static. */
 void replica_damage(Replica *replica, const char *why);
-/* The same when it may have forgotten a vote or an acknowledged entry. Checkpoints keep that. */
+/* This works like replica_damage when the replica may have forgotten a vote or an acknowledged
+ * entry. Checkpoints keep that. */
 void replica_forgot(Replica *replica, const char *why);
 /* A message to that replica could not go. */
 void replica_on_dropped(Replica *replica, uint64_t to);
@@ -392,7 +393,7 @@ size_t replica_write_received(Replica *replica, const ConsensusEntry *entries, c
                               size_t max);
 /* Entries from index on are void: the next one that is written has a note before it. */
 void replica_cut(Replica *replica, uint64_t index);
-/* The same in recovery: the note was read. */
+/* Recovery voids the entries with this, when it has read the note. */
 void replica_drop_entries(Replica *replica, uint64_t index);
 /* The log has written or refused one of its records. */
 void replica_on_written(JournalGroup *group, const Record *record, LogPosition place, Shared *owner,
@@ -516,7 +517,8 @@ bool replica_keep_fill(Replica *replica, Slice raw);
 void replica_drop_fill(Replica *replica);
 /* Replaces the group's state with bytes, as GroupOps.take. The caller resets the tail. */
 Status replica_take_state(Replica *replica, const ConsensusState *state, Slice bytes);
-/* The same with the snapshot of replica_keep_fill, and writes it to the log. */
+/* This replaces the group's state with the snapshot of replica_keep_fill, and writes it to the
+ * log. */
 void replica_install(Replica *replica, const ConsensusState *state);
 /* Writes the snapshot (unless bytes.ptr is NULL), then the note that says where entries begin. */
 void replica_write_state(Replica *replica, ReplicaFacts facts, Slice bytes);
@@ -580,7 +582,7 @@ bool replica_is_full_and_behind(const Replica *replica);
 /* replica_renew.c */
 #define CREATION_NOT_DURABLE ((LogPosition)INT64_MAX) /* Replica.created_at */
 void replica_stop(Replica *replica);
-/* The same with a line in the log. */
+/* This also writes a line to the server's log. */
 void replica_stop_because(Replica *replica, const char *why);
 /* The stream went on without entries that this replica has committed, or may have. No index goes
  * back, so the replica stops, also after a restart, and the cluster replaces it. why: static. */

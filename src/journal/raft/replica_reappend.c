@@ -4,7 +4,8 @@
 #include "journal/raft/replica_private.h"
 
 enum {
-    /* Of log between two checkpoints, behind the first entry that waits. */
+    /* The log behind the first entry that waits may be so many times as long as that between two
+     * checkpoints. */
     HELD_CHECKPOINTS_MAX = 2,
     PIECE_BYTES = 1024 * 1024,
 };

@@ -34,7 +34,8 @@ bool journal_replica_status(const JournalGroup *group, ReplicaStatus *out_status
  * been lost (ReplicaWire.epoch). */
 uint64_t journal_server_epoch(const JournalGroup *group, uint32_t server);
 
-/* Of the entries that the replica can still send; 0 with one replica. O(entries). */
+/* This counts the entries that the replica can still send, and is 0 with one replica. It costs
+ * O(entries). */
 uint64_t journal_replica_log_bytes(const JournalGroup *group);
 
 /* On the leader: that member acknowledges each commit within a second and a round trip. */

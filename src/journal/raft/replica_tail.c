@@ -29,7 +29,7 @@ uint64_t replica_tail_last(const ReplicaTail *tail) {
     return tail->spans.len ? span_last(&tail->spans.at[tail->spans.len - 1]) : tail->before;
 }
 
-/* Of the span that index lies in. */
+/* This finds the span that index lies in. */
 static size_t find_span(const ReplicaTail *tail, uint64_t index) {
     ASSERT(index > tail->before && index <= replica_tail_last(tail));
     size_t from = 0, to = tail->spans.len;

@@ -241,7 +241,7 @@ bool witness_is_waiting(const Witness *witness) {
     return atomic_count_observe(&witness->is_waiting);
 }
 
-/* Of the peers that have not spoken, so many are away, and so many have a link. */
+/* Among the peers that have not spoken, so many are away, and so many have a link. */
 static bool must_wait(Witness *witness, unsigned away, unsigned silent) {
     const ReplicaWire *wire = witness->store->journals[0].wire;
     unsigned down = away;

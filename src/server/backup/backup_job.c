@@ -266,7 +266,7 @@ static Status add_members(Run *run, Manifest *manifest) {
     return status;
 }
 
-/* Of a backup that is made. Returns the text to continue. */
+/* The backup was made in spite of the problem. This returns the text to continue. */
 static Buf *begin_problem(BackupResult *result) {
     result->code = STORE_DAMAGED;
     buf_append(&result->error,

@@ -9,12 +9,13 @@
 
 enum {
     MIB = 1024 * 1024,
-    /* Of the room of a store and its backups, for those before the newest. */
+    /* Backups before the newest may take this share of the room of a store and its backups. */
     OLDER_SHARE = 4,
-    /* Of the log, stays free for its growth. So the default max_file_store, three quarters of the
-     * store and the free space, is above what the store has. */
+    /* This share of the log stays free for its growth. So the default max_file_store, three
+     * quarters of the store and the free space, is above what the store has. */
     GROWTH_SHARE = 3,
-    /* Of what backups can have of another volume, stays free; at most the second share. */
+    /* This share of what backups can have of another volume stays free, and at most the second
+     * share. */
     SLACK_SHARE = 10,
     SLACK_SHARE_MAX = 4,
     /* Old backups stay if all of them would free less than this part of what is wanted. */

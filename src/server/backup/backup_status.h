@@ -34,5 +34,6 @@ void backup_status_write_json(Buf *out, const BackupStatus *status);
 void backup_status_write_metrics(Buf *out, const BackupStatus *status, Slice labels);
 /* Appends to the warnings of /healthz, if backups fail, are overdue, or go for lack of room. */
 void backup_status_write_warning(Buf *out, const BackupStatus *status);
-/* The same as findings, with the cause; and one if there are no backups. */
+/* This reports those troubles as findings, with the cause. It also adds one if there are no
+ * backups. */
 void backup_status_add_findings(const BackupStatus *status, OwnCheck *check);

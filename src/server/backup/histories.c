@@ -121,7 +121,7 @@ static bool has_given_up(const KnownHistory *later, const KnownHistory *earlier)
            backup_parent_key(later->newest) == earlier->key;
 }
 
-/* Of two restores of one parent, that on the parent's hosts is the real one. */
+/* If one parent was restored twice, the restore on the parent's hosts is the real one. */
 static bool may_be_rehearsal(const Repositories *all, const KnownHistory *later,
                              const KnownHistory *earlier) {
     const uint64_t parent = backup_parent_key(later->newest);

@@ -12,6 +12,7 @@ typedef enum Liveness {
 
 /* Two intervals and a few seconds have passed since last_ns. every_ns is not 0. */
 bool liveness_is_overdue(int64_t last_ns, int64_t every_ns, int64_t now_ns);
-/* Of the server whose last backup that is. Its interval is that of its ScheduleMark. Without one,
- * as with release 0.4 or cron, it is the time that regularly lies between its last backups. */
+/* This judges the server whose last backup that is. Its interval is that of its ScheduleMark.
+ * Without one, as with release 0.4 or cron, it is the time that regularly lies between its last
+ * backups. */
 Liveness liveness_of(const Repository *repository, const BackupName *last, int64_t now_ns);

@@ -44,7 +44,7 @@ BackupIdentity membership_identity(const Catalog *catalog, Buf *list) {
                                 members && members_committed_level(members) < INTEGRITY_LEVEL};
 }
 
-/* Of the newest manifest that is intact. */
+/* The members come from the newest manifest that is intact. */
 static Status read_members(Repository *repository, Buf *out) {
     for (size_t i = repository->backups.len; i-- > 0;) {
         Manifest manifest = {0};

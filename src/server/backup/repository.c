@@ -62,7 +62,7 @@ const char *repository_chunk_path(Repository *repository, Series series, Slice c
     return buf_text(&repository->path);
 }
 
-/* Of the file that was read last. */
+/* The file is the one that was read last. */
 static Status refuse_file(Repository *repository, Status status) {
     return target_fail(repository->target, status, "%s/%s is %s", target_name(repository->target),
                        buf_text(&repository->path),

@@ -46,7 +46,7 @@ static void add_unused(Retention *retention, const char *path) {
     vec_push(&retention->unused, mem_copy(path, strlen(path)));
 }
 
-/* Of the chunks that were written after backup `from` and up to the manifest's, notes those that
+/* This notes the chunks that were written after backup `from` and up to the manifest's, and that
  * the manifest lacks. No later backup has them either. */
 static void note_unused(Retention *retention, const ChunkSet *chunks, uint64_t from,
                         const Manifest *manifest) {

@@ -18,9 +18,9 @@ typedef struct UploadRequest {
     BackupRoom *room;
 } UploadRequest;
 
-/* Of the manifest's name it sets series, time, bytes, and the state to BACKUP_OK or BACKUP_DAMAGED.
- * Adds to *out_bytes_written, also after a failure; then target_error has the reason. ERR_FULL: the
- * target has no room. */
+/* In the manifest's name this sets series, time, bytes, and the state to BACKUP_OK or
+ * BACKUP_DAMAGED. It adds to *out_bytes_written, also after a failure; then target_error has the
+ * reason. ERR_FULL means that the target has no room. */
 MUST_CHECK Status upload_run(const UploadRequest *request, uint64_t *out_bytes_written,
                              Manifest *out_manifest);
 /* Reads what upload_run would send, and writes nothing. ERR_FULL: it would not fit. */

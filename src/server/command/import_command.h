@@ -10,5 +10,6 @@
 #include "jetstream/config/jetstream_options.h"
 
 int import_command_run(const Arguments *arguments);
-/* Of the JetStream with which a command makes a store. Borrows key, which may be empty. */
+/* A command makes a store with a JetStream that has these options. They borrow key, which may be
+ * empty. */
 JetStreamOptions import_command_options(CipherKind cipher, Slice key);

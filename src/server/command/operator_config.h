@@ -8,6 +8,7 @@
 #define OPERATOR_CONFIG_NO_TARGET                                                                  \
     "give TARGET or -c FILE, or source env.sh of the operator's folder"
 
-/* Of the first host that has one. ERR_NOT_FOUND: neither --operator-dir nor HOLDWATER_OPERATOR_DIR
- * names a folder. After another failure out_error has the reason. */
+/* This finds the configuration of the first host that has one. ERR_NOT_FOUND means that neither
+ * --operator-dir nor HOLDWATER_OPERATOR_DIR names a folder. After another failure out_error has the
+ * reason. */
 MUST_CHECK Status operator_config_find(const Arguments *arguments, Buf *out_path, Buf *out_error);

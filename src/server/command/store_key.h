@@ -7,5 +7,6 @@
 /* The key in the text of the file at path, without what an editor has added. Blanks may belong to a
  * key that init has not made, so they stay, with a warning on stderr. Empty: there is no key. */
 Slice store_key_parse(Slice text, const char *path, Arena *arena);
-/* Of that file, or without one of HOLDWATER_KEY. Owned; NULL: neither is given. */
+/* The key comes from that file, or without one from HOLDWATER_KEY. The caller owns it, and it is
+ * NULL if neither is given. */
 MUST_CHECK Status store_key_read(const char *path, char **out_key);

@@ -77,7 +77,8 @@ void reader_warn(OptionsReader *reader, const ConfValue *at, const char *format,
 
 /* odd_texts.c: of all values below parent. */
 void options_note_odd_texts(Options *options, const ConfValue *parent);
-/* Likewise. As a plain token, {{account-hash()}} would silently match other subjects. */
+/* This looks at all values below parent too. As a plain token, {{account-hash()}} would silently
+ * match other subjects. */
 void reader_refuse_account_functions(OptionsReader *reader, const ConfValue *parent);
 
 /* False, empty, zero, "disabled": an option that asks for nothing. */
@@ -133,41 +134,44 @@ DirectiveHandler read_websocket, read_mqtt, read_leafnodes, read_cluster, read_a
 /* After command_line_apply: what that says of the cluster. ERR_SYNTAX: text in errors. */
 MUST_CHECK Status options_apply_cluster_flags(OptionsReader *reader);
 
-/* Of options_gateway.c. options_resolve_gateway: when the cluster's name is known. */
+/* options_gateway.c has these. options_resolve_gateway runs when the cluster's name is known. */
 DirectiveHandler read_gateway;
 void options_resolve_gateway(Options *options);
 
-/* Of options_s3.c. check_s3_logins: after the command line, which may name a user; ERR_SYNTAX: text
- * in errors. options_resolve_s3: fills in the defaults, after those of the top level. */
+/* options_s3.c has these. check_s3_logins runs after the command line, which may name a user, and
+ * explains an ERR_SYNTAX in errors. options_resolve_s3 fills in the defaults, after those of the
+ * top level. */
 DirectiveHandler read_s3;
 MUST_CHECK Status check_s3_logins(OptionsReader *reader);
 void options_resolve_s3(Options *options);
 /* When all users are known. */
 void options_note_s3_logins(Options *options);
 
-/* Of options_buckets.c, when the accounts are resolved. source has the environment.
- * ERR_SYNTAX: text in errors. */
+/* options_buckets.c has this, which runs when the accounts are resolved. source has the
+ * environment. An ERR_SYNTAX is explained in errors. */
 MUST_CHECK Status options_read_buckets(OptionsReader *reader, const ConfSource *source);
 
-/* Of options_backup.c. */
+/* options_backup.c has this. */
 DirectiveHandler read_backup;
 void options_note_odd_backup(Options *options);
 
 /* Handlers of options_nkeys.c. read_user_key: at a user's name. */
 DirectiveHandler read_user_key, read_leaf_key, read_account_key, read_remote_seed;
-/* Of options_console.c. */
+/* options_console.c has these. */
 DirectiveHandler read_console, read_console_hosts, read_monitor_auth;
-/* Of options_exports.c. check_exports: when all is read without errors; grants the imports. */
+/* options_exports.c has these. check_exports runs when all is read without errors, and grants the
+ * imports. */
 DirectiveHandler read_exports, read_imports;
 void check_exports(OptionsReader *reader);
-/* Of options_callout.c, when all is read. */
+/* options_callout.c has this, which runs when all is read. */
 void check_allowed_accounts(OptionsReader *reader);
 /* Add to the oddities what starts, but cannot work as it is meant. */
 void options_note_odd_operator(Options *options);
 void options_note_odd_ocsp(Options *options);
-/* Of options_callout.c. */
+/* options_callout.c has these. */
 DirectiveHandler read_callout;
-/* Of options_logins.c. read_door_login: a door's authorization block, into a DoorLogin. */
+/* options_logins.c has these. read_door_login reads a door's authorization block into a
+ * DoorLogin. */
 DirectiveHandler read_door_login, read_proxies;
 /* Notes the parts of logins that have no effect, as in nats-server. After the command line. */
 void options_note_odd_logins(Options *options);
@@ -184,7 +188,7 @@ void reader_operators(OptionsReader *reader);
 
 /* Handlers of a tls block: for a listener, for connecting to another server, and for both. */
 DirectiveHandler read_tls, read_remote_tls, read_link_tls;
-/* Of options_ocsp.c. */
+/* options_ocsp.c has these. */
 DirectiveHandler read_ocsp, read_ocsp_peer, read_ocsp_cache;
 
 /* Adds it when it is new. */

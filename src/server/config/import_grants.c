@@ -9,7 +9,7 @@ typedef struct Visit {
     bool is_on_path;
 } Visit;
 
-/* Of an account; each is filled when it is first asked. */
+/* Each account has these, and each is filled when it is first asked. */
 typedef struct Indexes {
     ExportIndex exports;
     SubjectTree grants; /* by the subject that the search for cycles compares */

@@ -178,7 +178,7 @@ static void add_fixed_accounts(OptionsReader *reader, const TextList *known) {
             value->type == CONF_STRING && value->text.len > 0)
             options->system_account = value->text;
     (void)reader_account(reader, LIT("$G"));
-    /* Of a reload's other name options_compare tells that it waits for a restart. */
+    /* If a reload has another name, options_compare tells that it waits for a restart. */
     Slice system =
         known ? arena_copy(options->arena, known->at[ACCOUNT_SYSTEM]) : options->system_account;
     /* $G has its index already, and no account of the file may get the one of the system. */

@@ -331,8 +331,8 @@ void options_write_ignored(const Options *options, Buf *out);
 MUST_CHECK Status options_load(const CommandLine *line, const TextList *known, Buf *out_errors,
                                Buf *out_warnings, Options **out_options);
 
-/* The same for a text, without a command line when line is NULL; source gives includes and
- * environment. */
+/* This works like options_load for a text, and without a command line when line is NULL. source
+ * gives includes and environment. */
 MUST_CHECK Status options_parse(const CommandLine *line, const TextList *known, Slice file_name,
                                 Slice text, const ConfSource *source, Buf *out_errors,
                                 Buf *out_warnings, Options **out_options);
@@ -396,7 +396,7 @@ void options_compare(const Options *old, Options *now, Buf *out_restart, Buf *ou
 void options_compare_blocks(const Options *old, const Options *now, Buf *out_changed);
 /* Neither accounts nor what JetStream and they may do differ. */
 bool options_keep_jetstream(const Options *old, const Options *now);
-/* The same of what JetStream may do in one account. */
+/* What JetStream may do in one account does not differ. */
 bool options_keep_account_jetstream(const AccountOptions *a, const AccountOptions *b);
 
 /* No cluster, gateway or leafnodes are configured. */

@@ -52,7 +52,7 @@ static const Directive rows[] = {
     READ("pinned_certs", read_pinned_certs, options.pinned),
     READ("handshake_first|first|immediate", read_first, options.is_first),
     READ("ocsp_peer", read_ocsp_peer, options.ocsp_peer),
-    /* Of another operating system. */
+    /* These belong to another operating system. */
     OTHER("cert_store", REFUSED),
     OTHER("cert_match_by", REFUSED),
     OTHER("cert_match", REFUSED),

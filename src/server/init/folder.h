@@ -22,7 +22,7 @@ typedef struct InitFolder {
 /* part: a host, or "operator". */
 const char *init_folder_path(const InitFolder *folder, Slice part, const char *name);
 MUST_CHECK Status init_folder_read(InitFolder *folder, const char *path, Slice *out_text);
-/* The same, but an absent file is empty. */
+/* This works like init_folder_read, but an absent file is empty. */
 MUST_CHECK Status init_folder_read_optional(InitFolder *folder, const char *path, Slice *out_text);
 MUST_CHECK Status init_folder_check_absent(InitFolder *folder, Slice part);
 /* Copies text. */

@@ -22,7 +22,7 @@ enum {
     RENEWAL_MS_MIN = 250,
 };
 
-/* Of one certificate of one door. */
+/* Each certificate of each door has one staple. */
 typedef struct Staple {
     OffloadJob job; /* first */
     Staples *staples;

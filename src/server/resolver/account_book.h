@@ -43,7 +43,8 @@ const AccountJwt *account_book_find(const AccountBook *book, Slice key);
 void account_book_each(const AccountBook *book, void (*each)(void *cookie, const AccountJwt *token),
                        void *cookie);
 
-/* Of a cache. True: the account's file goes, and the book offers it no more until it is put. */
+/* A cache asks this. True means that the account's file goes, and the book offers it no more until
+ * it is put. */
 typedef bool AccountEvict(void *cookie, const AccountJwt *token);
 /* A period has ended. Calls evict, once, for a JWT that was not put during this whole period. */
 void account_book_age(AccountBook *book, AccountEvict *evict, void *cookie);
@@ -61,6 +62,7 @@ bool account_book_apply(AccountBook *book, Options *options);
 /* Unix time when they are to be entered again, as an activation begins or expires; 0 = never. */
 int64_t account_book_due_s(const AccountBook *book);
 
-/* Of all JWTs, whatever their order: servers with the same sum have the same. */
+/* The sum covers all JWTs, whatever their order, so servers with the same sum have the same
+ * JWTs. */
 enum { ACCOUNT_BOOK_SUM_BYTES = 32 };
 void account_book_sum(const AccountBook *book, uint8_t out_sum[ACCOUNT_BOOK_SUM_BYTES]);

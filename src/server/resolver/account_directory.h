@@ -70,8 +70,8 @@ void account_directory_want(AccountDirectory *directory, Slice key);
 /* Another JWT of an account. subject: whose it has to be; empty = anybody's. */
 void account_directory_update(AccountDirectory *directory, Slice token, Slice subject,
                               AccountDone *done, void *cookie);
-/* The same with a JWT that another server has. It gives way to a change that overtakes it, and a
- * full resolver refuses it if it has deleted that JWT or a later one. */
+/* This takes a JWT that another server has. It gives way to a change that overtakes it, and a full
+ * resolver refuses it if it has deleted that JWT or a later one. */
 void account_directory_take_over(AccountDirectory *directory, Slice token, Slice subject,
                                  AccountDone *done, void *cookie);
 /* The account has none any more; the system account stays. */

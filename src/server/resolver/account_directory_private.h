@@ -33,7 +33,7 @@ typedef struct ResolverRequest {
     void *cookie;
     char key[NKEY_TEXT_LEN + 1];
     AccountJwt *token; /* of an update; owned */
-    /* Of the options, as they were when it began. */
+    /* These are the options as they were when the request began. */
     ResolverKind resolver;
     char *dir, *url;
     const char *keep_dir;

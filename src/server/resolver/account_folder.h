@@ -8,8 +8,8 @@
 
 /* Makes it where it is missing. */
 MUST_CHECK Status account_folder_open(const char *dir);
-/* Of all files that are called so; text is borrowed for the call. A file that cannot be read is
- * logged. ERR_IO. */
+/* This visits all files that are called so, and text is borrowed for the call. A file that cannot
+ * be read is logged. It can fail with ERR_IO. */
 MUST_CHECK Status account_folder_each(const char *dir,
                                       void (*each)(void *cookie, Slice key, Slice text),
                                       void *cookie);

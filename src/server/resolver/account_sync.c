@@ -124,7 +124,7 @@ bool account_sync_is_behind(const AccountSync *sync) {
            (sync->storing > 0 || (!sync->has_caught_up && timer_is_set(&sync->catch_up)));
 }
 
-/* Of a cache: another server may have a later JWT of the account. */
+/* A cache learns here that another server may have a later JWT of the account. */
 static void on_fresh(void *cookie, Slice text) {
     AccountSync *sync = cookie;
     Arena *arena = arena_new_small();

@@ -10,7 +10,7 @@ typedef struct AccountSync { /* private */
     const AccountDirectoryFacts *facts;
     AccountBook *book;
     Timer timer;
-    /* Of a full resolver. */
+    /* Only a full resolver uses these. */
     Timer catch_up; /* set until all peers have answered */
     unsigned tries;
     size_t peers;

@@ -19,7 +19,7 @@
 
 enum { GLOBAL_ACCOUNT = 0, COUNT_PAUSES = 9 };
 
-/* Of an account, on the main worker. */
+/* The main worker keeps these marks for each account. */
 enum {
     IS_CHANGED = 1,  /* its count is to be told */
     IS_REPEATED = 2, /* the same, if it has connections */

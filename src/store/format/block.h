@@ -50,5 +50,5 @@ void block_seal(BlockHead *head, char *block);
  * for the caller to compare. */
 bool block_head_parse(const char *at, BlockHead *out_head);
 
-/* The same for a head of a version above ours (which keeps the place of these fields). */
+/* This accepts a head of a version above ours, which keeps the place of these fields. */
 bool block_head_is_newer(const char *at, BlockHead *out_head);

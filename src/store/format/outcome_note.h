@@ -34,7 +34,7 @@ typedef struct OutcomeRun {
     uint64_t entries;
 } OutcomeRun;
 
-/* Of the run's n-th entry, counted from 0. */
+/* The entries of the run are counted from 0. */
 static inline EntryOutcome outcome_run_at(const OutcomeRun *run, uint64_t n) {
     EntryOutcome outcome = run->first;
     outcome.index += n;

@@ -68,9 +68,9 @@ typedef enum RecordType {
     RECORD_TXN_PART = 24,    /* the stream's part of a transaction over several streams */
     RECORD_TXN_OUTCOME = 25, /* the end of such a part, or another stream's question about it */
     RECORD_TXN_PRIVATE = 26, /* as RECORD_TXN, also on subjects that the stream does not take */
-    /* Of the catalog: the streams of the subject's account go to the payload's. */
+    /* In the catalog, the streams of the subject's account go to the payload's. */
     RECORD_TRANSFER = 28,
-    /* Of replicated groups (store/format/replica_record.h). */
+    /* Replicated groups have these (store/format/replica_record.h). */
     RECORD_REPLICA = 40,    /* a note: what this store knows of its replica */
     RECORD_FIRST = 41,      /* the entry that a leader begins with; it does nothing */
     RECORD_MEMBERS = 42,    /* one replica comes, goes, or gets a vote */
@@ -228,8 +228,8 @@ static inline size_t record_bytes(const Record *record) {
     return (len + 7) & ~(size_t)7;
 }
 
-/* Of a replicated group: what this store alone knows, as where records lie. The others do not have
- * it, so nothing else may follow from it. */
+/* A note of a replicated group has what this store alone knows, such as where records lie. The
+ * others do not have it, so nothing else may follow from it. */
 static inline bool record_is_note(const Record *record) {
     return record->index == 0;
 }
@@ -247,7 +247,7 @@ void record_append(Buf *out, const Record *record);
  * ERR_CORRUPT when a length or the checksum does not fit, ERR_RANGE when bytes end before it does.
  */
 MUST_CHECK Status record_parse(Slice bytes, Record *out_record, size_t *out_used);
-/* The same without the checksum, for bytes that were written or checked by this process. */
+/* This skips the checksum, for bytes that were written or checked by this process. */
 MUST_CHECK Status record_parse_trusted(Slice bytes, Record *out_record, size_t *out_used);
 
 /* records: whole ones, back to back, in which one bit may have been flipped. True: this one, a bit

@@ -57,8 +57,8 @@ enum {
 /* Record.flags of a RECORD_REPLICA in checkpoints of releases that had no WITNESS file. The payload
  * is that file's list of peers (witness_file.h). */
 enum { REPLICA_PEER_BLOCKS = 16 };
-/* The same with whole PeerBlocks, in the log. No stream has its group, so a release that does not
- * know this note skips it like the record of a deleted stream. */
+/* The log has such a note with whole PeerBlocks. No stream has its group, so a release that does
+ * not know this note skips it like the record of a deleted stream. */
 enum { REPLICA_PEERS_HEARD = 17, WITNESS_GROUP = INT32_MAX };
 
 /* Whether a record of types RECORD_REPLICA to RECORD_FILL is as this version writes it; true for

@@ -51,7 +51,7 @@ static inline void index_file_set_bit(uint64_t *bits, uint32_t i) {
     bits[i / 64] |= 1ull << (i % 64);
 }
 
-/* Of the bits of a page. */
+/* This counts the bits that are set for a page. */
 static inline unsigned index_file_count(const uint64_t *bits) {
     unsigned count = 0;
     for (unsigned word = 0; word < INDEX_FILE_PAGE_WORDS; word++)
@@ -125,7 +125,7 @@ bool index_file_is_failing(const IndexFile *file);
  * and the next start will verify the file. ERR_FULL: no descriptor. Any thread. */
 MUST_CHECK Status index_file_verify(const IndexFile *file);
 
-/* Of all files since the process began. */
+/* These count for all files since the process began. */
 typedef struct IndexFileStats {
     uint64_t reads;          /* of blocks that look-ups missed in the cache */
     uint64_t blocking_reads; /* by workers, of blocks that the page cache lacked too */
@@ -199,13 +199,13 @@ void index_file_scan_skip(IndexFileScan *scan, uint32_t ordinal);
 bool index_file_scan_next(IndexFileScan *scan, uint32_t *out_ordinal, Slice *out_text);
 void index_file_scan_done(IndexFileScan *scan);
 
-/* Of a damaged file: the places of its messages, ascending by sequence, as far as they can be read
- * for certain (they stand there twice). place 0: not in the log. Returns how many of them are lost;
- * UINT64_MAX when it is not known. Blocking. */
+/* This reads the places of a damaged file's messages, ascending by sequence, as far as they can be
+ * read for certain (they stand there twice). Place 0 is not in the log. It returns how many of them
+ * are lost, or UINT64_MAX when that is not known. It blocks. */
 uint64_t index_file_read_places(const char *path,
                                 void (*each)(void *cookie, uint64_t seq, LogPosition place),
                                 void *cookie);
-/* The same of its positions file (index_positions.h). */
+/* This reads them from the positions file (index_positions.h). */
 uint64_t index_file_read_copied_places(const char *path,
                                        void (*each)(void *cookie, uint64_t seq, LogPosition place),
                                        void *cookie);

@@ -89,7 +89,7 @@ typedef struct IndexFilePlacesHead {
 } IndexFilePlacesHead;
 
 /* index_file.c, index_file_open.c */
-/* Of the body. Good until the next look-up in any file. */
+/* The section is a part of the body. It is good until the next look-up in any file. */
 Slice index_file_section(const IndexFile *file, IndexFileSectionKind kind);
 uint64_t index_file_sums_bytes(const IndexFileHead *head);
 /* OK, ERR_CORRUPT, ERR_VERSION. */

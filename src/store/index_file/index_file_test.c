@@ -456,7 +456,7 @@ static void a_stack_has_what_the_model_has(void **state) {
 
 typedef enum Load { LOAD_GROWS, LOAD_DROPS_OLDEST, LOAD_CHANGES_FEW_KEYS } Load;
 
-/* Of 16 checkpoints with 500 new messages each. */
+/* This adds up 16 checkpoints with 500 new messages each. */
 static uint64_t bytes_for_changes(Load load, uint32_t stored) {
     Model model = model_new(1, load == LOAD_CHANGES_FEW_KEYS ? stored : 10);
     for (uint32_t i = 0; i < stored; i++)

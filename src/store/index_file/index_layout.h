@@ -29,6 +29,6 @@ typedef struct IndexLayout {
 void index_layout_write(const IndexLayout *layout, Buf *out);
 /* newest: the generation of that file. False: the bytes make no sense. */
 bool index_layout_parse(Slice bytes, uint64_t newest, IndexLayout *out_layout);
-/* The same for the files alone. O(files). */
+/* This parses the files alone, and costs O(files). */
 bool index_layout_parse_files(Slice bytes, uint64_t newest, IndexFileList *out_files);
 void index_layout_done(IndexLayout *layout);

@@ -49,7 +49,7 @@ MUST_CHECK Status index_folder_open(IndexFolder folder, uint64_t generation, con
  * Blocking. */
 MUST_CHECK Status index_stack_open(IndexFolder folder, IndexLayout *layout, const Cipher *cipher,
                                    IndexCheck *check, uint64_t *out_failed, IndexStack **out_stack);
-/* The same for files that were opened: the first ones of lower, and newest, which it takes. */
+/* This builds on files that were opened: the first ones of lower, and newest, which it takes. */
 MUST_CHECK Status index_stack_on(const IndexStack *lower, IndexFile *newest, IndexLayout *layout,
                                  IndexStack **out_stack);
 /* NULL-safe. */
@@ -110,10 +110,10 @@ void index_stack_live(const IndexStack *stack, size_t page, uint64_t *out_live);
  * subject has changed since. */
 void index_stack_message(const IndexStack *stack, IndexLookup *lookup, size_t page, unsigned i,
                          IndexFileMessage *out_message);
-/* The same without that look-up: the subject may be stale, and then a next of 0 may be wrong. */
+/* This skips that look-up, so the subject may be stale, and then a next of 0 may be wrong. */
 void index_stack_stored(const IndexStack *stack, size_t page, unsigned i,
                         IndexFileMessage *out_message);
-/* The same, for a message that may be asked for several times in a row. */
+/* This suits a message that may be asked for several times in a row. */
 void index_stack_recall(const IndexStack *stack, IndexLookup *lookup, size_t page, unsigned i,
                         IndexFileMessage *out_message);
 /* As index_file_prefetch_message and index_file_page_places. */
@@ -134,7 +134,7 @@ static inline bool index_stack_is_stale(const IndexStack *stack, uint32_t ordina
 
 /* Its current entry; false when it has no message. One or two cache misses for each file. */
 bool index_stack_find(const IndexStack *stack, Slice subject, uint32_t *out_ordinal);
-/* The same in the first `levels` files alone. */
+/* This searches the first `levels` files alone. */
 bool index_stack_find_below(const IndexStack *stack, size_t levels, Slice subject,
                             uint32_t *out_ordinal);
 /* These are as those of index_file.h. */

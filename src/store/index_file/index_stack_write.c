@@ -113,7 +113,7 @@ static uint64_t estimate_level(const IndexFile *file, uint64_t removed) {
     return share_of(widened_bytes(file), messages - removed, messages);
 }
 
-/* Of these bytes, what the file's entries for subjects of older files take. */
+/* The file's entries for subjects of older files take about so many of these bytes. */
 static uint64_t estimate_replacements(const IndexFile *file, uint64_t bytes) {
     const uint64_t messages = index_file_message_count(file),
                    subjects = index_file_subject_count(file);

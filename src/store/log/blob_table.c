@@ -75,7 +75,7 @@ BlobTable *blob_table_new(Log *log) {
     return table;
 }
 
-/* Of another purpose than whatever else is made of the store's id. */
+/* The prefix gives the key another purpose than whatever else is made of the store's id. */
 void blob_table_set_key(BlobTable *table, const uint8_t *key) {
     uint8_t from[16 + 16] = "chunk sieve 1:";
     memcpy(from + 16, key, 16);

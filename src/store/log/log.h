@@ -56,8 +56,9 @@ typedef void LogPreview(void *cookie, const Record *record, unsigned step);
  * copies of SUPER: untouched. ERR_IO, ERR_FULL. Does not start the thread. */
 MUST_CHECK Status log_open(const LogOptions *options, LogVisitor *visit, void *cookie,
                            LogReport *out_report, Log **out_log);
-/* The same in two steps, for whoever needs the Log before its records are replayed. Between the two
- * only log_close, log_reader_new, log_has_reached, log_add_live and log_drop_live are allowed. */
+/* This opens in two steps, for whoever needs the Log before its records are replayed. Between the
+ * two only log_close, log_reader_new, log_has_reached, log_add_live and log_drop_live are
+ * allowed. */
 MUST_CHECK Status log_open_dir(const LogOptions *options, Log **out_log);
 /* Before log_recover: a checkpoint shows that the log was so long. If it has lost its end, it goes
  * on behind that position: states name earlier ones, and a start does not read them. */
@@ -171,7 +172,7 @@ bool log_segment_at(const Log *log, uint64_t from, LogSegment *out_segment);
 /* What the log can write beyond the submitted batches: in the head, in spare segments, and in the
  * free space that it may take. Any thread. */
 uint64_t log_room(const Log *log);
-/* Of files of spare segments. Any thread. */
+/* This counts the files of spare segments. Any thread may ask. */
 uint64_t log_spare_bytes(const Log *log);
 /* Nobody writes: only two spare files stay, or LogLimits.spare_bytes_min. Any thread. */
 void log_trim_spares(Log *log);
@@ -203,8 +204,8 @@ void log_end_keeping(Log *log);
 bool log_keeps_all(const Log *log);
 /* NULL: nothing is encrypted. Borrowed; any thread, until log_close. */
 const Cipher *log_cipher(const Log *log);
-/* Of an encrypted log that was started: the key is this one from now on, and at the next start.
- * Only how it is wrapped changes. Any thread; logs when it is done. */
+/* The log is encrypted and was started. The key is this one from now on, and at the next start;
+ * only how it is wrapped changes. Any thread may call this, and it logs when it is done. */
 void log_set_key(Log *log, Slice key);
 /* Random, 16 bytes, made at the first start. After log_recover. Any thread. */
 const uint8_t *log_store_id(const Log *log);
@@ -222,8 +223,8 @@ uint64_t log_bytes_after(const Log *log, LogPosition after);
 /* Records that log_recover delivered and that were written since. Any thread. */
 uint64_t log_records(const Log *log);
 uint64_t log_segment_bytes(const Log *log);
-/* Of one segment: its size, 0 when there is none of that number (any more); what is live in it. Any
- * thread. */
+/* These tell a segment's size, which is 0 when there is none of that number (any more), and what is
+ * live in it. Any thread may ask. */
 uint64_t log_size_of(const Log *log, uint64_t segment);
 uint64_t log_live_bytes(const Log *log, uint64_t segment);
 /* Bytes in the log's segments: those that hold something live or not yet covered by checkpoints.
@@ -256,8 +257,8 @@ MUST_CHECK Status log_reader_peek(LogReader *reader, LogPosition place, size_t b
                                   Record *out_record, Shared **out_owner);
 /* Will be peeked at: begins to bring it into the processor's caches, if it is in the newest. */
 void log_reader_prefetch(const LogReader *reader, LogPosition place, size_t bytes);
-/* The same for whoever does not know how long it is: ERR_AGAIN may also mean that it is not whole.
- */
+/* This peeks for whoever does not know how long the record is. ERR_AGAIN may also mean that it is
+ * not whole. */
 MUST_CHECK Status log_reader_look(LogReader *reader, LogPosition place, Record *out_record,
                                   Shared **out_owner);
 /* Blocking; for start-up and offload. */

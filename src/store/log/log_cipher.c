@@ -222,7 +222,7 @@ static bool read_page(Search *search, uint64_t at, char *to) {
     return is_read;
 }
 
-/* Of a block that is known by its head: the CipherHead behind its records. */
+/* The block is known by its head. This reads the CipherHead behind its records. */
 static bool read_last_head(Search *search, const BlockHead *head, CipherHead *out_head) {
     uint64_t at = head->offset + BLOCK_HEAD_BYTES + head->body_len - CIPHER_HEAD_BYTES;
     uint64_t page = at & ~(uint64_t)(BLOCK_ALIGN - 1);

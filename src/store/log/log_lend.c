@@ -16,7 +16,8 @@ enum {
     PAUSE_MS_FIRST = 125,
     PAUSE_MS_MAX = 8000,
     PAUSE_RESET_MS = 30 * 1000,
-    /* Of the largest block that space is freed for. A huge message must not take the reserve. */
+    /* Space is freed only for a block of at most so many segments. A huge message must not take the
+     * reserve. */
     BLOCK_SEGMENTS_MAX = 2,
 };
 

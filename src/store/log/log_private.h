@@ -222,7 +222,8 @@ Segment log_take_spare(Log *log, const Segment *spare);
 void log_spares_done(Log *log);
 /* The smallest one with room for bytes, or NULL. */
 const Segment *log_find_spare(const Log *log, uint64_t bytes);
-/* The same, cut to a segment's size. It is made if there is none; NULL: there is no space. */
+/* This returns such a spare, cut to a segment's size. It is made if there is none, and NULL means
+ * that there is no space. */
 const Segment *log_get_spare(Log *log, uint64_t need);
 /* Measures the free space when it is time to, and acts on it. */
 void log_check_space(Log *log);
@@ -303,7 +304,7 @@ MUST_CHECK Status log_try_resume(Log *log);
 /* Back on the log thread. */
 void log_tried_resume(Log *log, Status status);
 
-/* Of a write or sync that has returned that status. */
+/* A write or sync has returned that status. */
 static inline LogFailure log_failure_of(Status status, LogFailure otherwise) {
     return status == ERR_FULL ? LOG_FAILURE_SPACE : otherwise;
 }

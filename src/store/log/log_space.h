@@ -45,5 +45,6 @@ bool log_needs_space(const Log *log);
 /* Space then comes back in such steps: a sixteenth of the goal, or of half the log if that is
  * larger or the log is mostly dead. */
 uint64_t log_reclaim_step(const Log *log);
-/* Of new segments. A block that needs more gets a larger one, up to log_segment_bytes. */
+/* New segments have this size. A block that needs more gets a larger one, up to
+ * log_segment_bytes. */
 uint64_t log_usual_segment_bytes(const Log *log);

@@ -51,7 +51,7 @@ static void visit(void *cookie, const Record *record, LogPosition at, uint64_t d
     seen->records++;
 }
 
-/* The same, with gaps behind damage. */
+/* This visitor allows gaps behind damage. */
 static void visit_damaged(void *cookie, const Record *record, LogPosition at,
                           uint64_t damaged_bytes) {
     Seen *seen = cookie;
@@ -689,7 +689,7 @@ static Log *open_with_offload(Offload **out_offload) {
     return open_log(&opts, &seen);
 }
 
-/* Of 100 batches, which together fit into the cache. */
+/* The test writes 100 batches, which together fit into the cache. */
 static unsigned count_cached(Log *log, bool is_unread) {
     enum { COUNT = 100 };
     LogReader *reader = log_reader_new(log, all[0], 256 * 1024);
@@ -798,7 +798,8 @@ static void the_reader_finds_new_records_in_memory_and_old_ones_on_disk(void **s
         read_one(reader, places[n], bytes, n + 1);
     assert_int_equal(fetch(reader, places[3] + 8, bytes), ERR_CORRUPT); /* none begins there */
 
-    /* The same for whoever does not know how long they are: in order, and here and there. */
+    /* A reader that does not know how long they are finds them too: in order, and here and
+     * there. */
     for (unsigned step = 1; step <= 7; step += 6) {
         log_reader_free(reader);
         reader = log_reader_new(log, all[0], 256 * 1024);

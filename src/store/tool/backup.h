@@ -42,8 +42,8 @@ typedef struct BackupReport {
 /* ERR_NOT_FOUND: no store; ERR_BUSY: another backup writes there, or the store changes too fast;
  * ERR_EXISTS: the target holds something else; ERR_VERSION, ERR_IO, ERR_FULL. */
 MUST_CHECK Status backup_run(const char *dir, const char *target, BackupReport *out_report);
-/* The same, but it reads the whole target too, and replaces what is damaged there and whole in the
- * store. */
+/* This works like backup_run, but it reads the whole target too, and replaces what is damaged there
+ * and whole in the store. */
 MUST_CHECK Status backup_repair(const char *dir, const char *target, BackupReport *out_report);
 
 typedef struct BackupOptions {

@@ -19,7 +19,8 @@ void backup_recall_pages(StoreScan *scan, const char *path) {
     disk_close(file);
 }
 
-/* Of the first block that begins one of the store's later segments; UINT64_MAX: there is none. */
+/* This is the number of the first block that begins one of the store's later segments, or
+ * UINT64_MAX if there is none. */
 static uint64_t number_after_segment(const StoreScan *scan) {
     uint64_t number = UINT64_MAX;
     for (size_t i = 0; i < scan->segments.len && number == UINT64_MAX; i++) {

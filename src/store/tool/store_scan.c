@@ -367,7 +367,8 @@ static bool is_cut(const char *path, uint64_t size, const char *copy_path, uint6
            memcmp(first, copied, len) == 0;
 }
 
-/* Of two files of one size: the first has a whole head, and the copy another one. */
+/* The two files have one size. This says whether the first has a whole head, and the copy another
+ * one. */
 static bool has_other_head(const char *path, const char *copy_path) {
     IndexFileHead head;
     char copied[sizeof head];

@@ -17,7 +17,7 @@ typedef enum KeyLoginState {
     LOGIN_UNCONFIRMED, /* this server cannot tell whether the key still exists */
 } KeyLoginState;
 
-/* Of a push consumer that delivers to the inbox of another login. */
+/* This describes a push consumer that delivers to the inbox of another login. */
 typedef struct ForeignInbox {
     Buf inbox, stream, consumer;
 } ForeignInbox;

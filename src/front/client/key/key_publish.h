@@ -27,13 +27,13 @@ bool key_publish_check(KeyPublish *publish, bool is_permitted);
 bool key_need_access(KeyPublish *publish, Slice stream, unsigned access);
 bool key_need_publish(KeyPublish *publish, Slice subject);
 bool key_need_subscribe(KeyPublish *publish, Slice subject);
-/* Of a subject to which the server will send for the key. Moves an inbox. */
+/* The subject is one to which the server will send for the key. An inbox is moved. */
 bool key_need_destination(KeyPublish *publish, Slice *subject);
 /* No grant allows it. what: "the header", or the like. */
 bool key_forbid(KeyPublish *publish, const char *what, Slice name);
 
 bool key_check_headers(KeyPublish *publish);
-/* Of an operation of a transaction. stream: where it will be stored. */
+/* The header belongs to an operation of a transaction, which will be stored in stream. */
 bool key_check_header(KeyPublish *publish, Slice stream, Slice name, Slice value);
 void key_set_header(KeyPublish *publish, Slice name, Slice value);
 bool key_check_request(KeyPublish *publish);

@@ -149,7 +149,7 @@ static bool check_consumer(KeyPublish *publish) {
 
 /* ---- extensions: bus/extensions.h checks their subjects afterwards ---- */
 
-/* Of two members with one name, the last counts. */
+/* If two members have one name, the last counts. */
 static void move_bound_inbox(KeyPublish *publish, Slice bind) {
     const Slice moved = key_rights_move_inbox(publish->rights, bind, publish->home->turn);
     const Slice body = slice_trim(publish->payload);

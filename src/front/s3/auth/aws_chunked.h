@@ -11,7 +11,7 @@
 #include "front/s3/auth/signing.h"
 #include "front/s3/s3_fault.h"
 
-/* Of the line before a chunk, and of all that follows the last one. More is a fault. */
+/* This bounds the line before a chunk, and all that follows the last one. More is a fault. */
 enum { AWS_CHUNKED_LINE_BYTES_MAX = 1024 };
 
 /* Each signature covers the one before it, beginning with that of the request. */

@@ -4,7 +4,7 @@
 #include "front/s3/s3_fault.h"
 #include "jetstream/object/object.h"
 
-/* Of the file, both inclusive. */
+/* The file's size must lie between these, both inclusive. */
 typedef struct FormSizes {
     uint64_t min, max;
 } FormSizes;

@@ -20,7 +20,8 @@
 #include "proto/url.h"
 #include "tls/tls_codec.h"
 
-/* Of the whole server. More are neither logged nor reported to the system account. */
+/* The limit is that of the whole server. More are neither logged nor reported to the system
+ * account. */
 enum { REFUSALS_LOGGED_PER_S = 20 };
 enum { LOGGED_KEY_BYTES_MAX = 128 };
 

@@ -14,8 +14,8 @@ typedef void S3LoginDone(S3Request *request);
  * account or a policy has to be fetched or a stored key confirmed. If the login is refused, it has
  * failed the request before, and access.user is NULL. */
 void s3_login_check(S3Request *request, S3LoginDone *done);
-/* The same for the fields of a form, whose names are in lower case and which live as long as the
- * request. */
+/* This works like s3_login_check for the fields of a form, whose names are in lower case and which
+ * live as long as the request. */
 void s3_login_check_form(S3Request *request, ObjectPairs fields, S3LoginDone *done);
 /* For the service: what a login has waited for is known. Harmless if none waits. */
 void s3_login_resume(struct S3Connection *connection);

@@ -7,7 +7,7 @@
 
 enum { SIGNING_HASH_LEN = 32, SIGNING_HEX_LEN = 2 * SIGNING_HASH_LEN };
 
-/* Of version 4: derived from a secret for one day and region. */
+/* A key of version 4 is derived from a secret for one day and region. */
 typedef struct SigningKey4 {
     uint8_t bytes[SIGNING_HASH_LEN];
 } SigningKey4;

@@ -4,7 +4,7 @@
 #include "front/s3/s3_request.h"
 #include "jetstream/object/bucket/bucket_ops.h"
 
-/* Of a bucket that was created without one. */
+/* A bucket that was created without a region has this one. */
 #define S3_USUAL_REGION LIT("us-east-1")
 
 typedef void S3BucketDone(S3Request *request, const BucketOp *op, ObjectResult result);
@@ -16,7 +16,7 @@ bool s3_require(S3Request *request, bool is_permitted);
 /* Calls then if the bucket exists and the user may read it, or for a PUT or DELETE configure it.
  * Else it fails the request. */
 void s3_read_bucket(S3Request *request, void (*then)(S3Request *request, const BucketInfo *info));
-/* The same for a user with that right. */
+/* This works like s3_read_bucket for a user with that right. */
 void s3_read_bucket_for(S3Request *request, ObjectRight right,
                         void (*then)(S3Request *request, const BucketInfo *info));
 

@@ -5,8 +5,8 @@
 #include "front/s3/write/s3_encryption.h"
 
 enum {
-    /* Of stored names and values in one response. S3 stores 8 KiB of headers at most, and HTTP
-     * clients refuse much more. */
+    /* These bound the stored names and values in one response. S3 stores 8 KiB of headers at most,
+     * and HTTP clients refuse much more. */
     STORED_HEADER_BYTES_MAX = 8 * 1024,
     METADATA_BYTES_MAX = 8 * 1024,
 };

@@ -5,7 +5,7 @@
 
 /* False: it is no version id, and the request has failed. */
 bool s3_read_version(S3Request *request, Slice text, uint64_t *out_id);
-/* The same for the parameter versionId, if there is one. It sets request->access.version. */
+/* This reads the parameter versionId likewise, if there is one. It sets request->access.version. */
 bool s3_check_version_parameter(S3Request *request);
 
 /* x-amz-version-id and x-amz-delete-marker, where they apply. */

@@ -14,7 +14,7 @@ typedef struct PartRequest {
     PartWriter *writer;
     uint64_t size;  /* of the body so far */
     bool has_begun; /* the writer has been ready */
-    /* Of a copy. */
+    /* Only a copy has a source. */
     S3CopySource source;
     ObjectRange range;
     ObjectReader *reader;

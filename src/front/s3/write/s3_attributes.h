@@ -30,7 +30,7 @@ bool s3_read_checksum_algorithm(S3Request *request, DigestKind *out);
 bool s3_accept_acl(S3Request *request, ObjectPairs headers);
 /* x-amz-acl, if it is among headers, must give access to the owner alone. */
 bool s3_check_acl(S3Request *request, ObjectPairs headers);
-/* The same for an <AccessControlPolicy>. */
+/* An <AccessControlPolicy> must give access to the owner alone too. */
 struct XmlElement;
 bool s3_check_acl_document(S3Request *request, const struct XmlElement *root);
 void s3_respond_private_acl(S3Request *request);

@@ -3,7 +3,7 @@
 
 #include "front/s3/s3_request.h"
 
-/* Of one PUT, form or copy; a larger object takes a multipart upload. */
+/* This bounds one PUT, form or copy. A larger object takes a multipart upload. */
 #define S3_PUT_BYTES_MAX ((uint64_t)5 * 1024 * 1024 * 1024)
 
 typedef struct S3Put S3Put;

@@ -16,7 +16,7 @@ enum { CAUSES_MAX = 12 };
 
 /* ---- servers ---- */
 
-/* Of a member with FAULT_OTHER_STORE. A foreign store never joins. */
+/* The member has FAULT_OTHER_STORE. A foreign store never joins. */
 static bool is_being_replaced(const Catalog *catalog, const Member *member) {
     return member->state != MEMBER_REPLACED && member->state != MEMBER_REMOVED &&
            catalog->cluster && !neighbours_is_foreign(catalog->cluster, member_name(member));
@@ -55,7 +55,7 @@ static void list_server(const Inspection *all, const Member *member, ServerState
     server->findings = arena_copy(diagnosis->arena, server->findings);
 }
 
-/* Of ServerDiagnosis, ClusterDiagnosis and Awaited, which all begin with the name. */
+/* This orders ServerDiagnosis, ClusterDiagnosis and Awaited, which all begin with the name. */
 static int by_server(const void *a, const void *b) {
     return slice_compare(*(const Slice *)a, *(const Slice *)b);
 }

@@ -40,7 +40,7 @@ typedef struct StreamDiagnosis {
     StreamCondition condition;
     unsigned replicas, current; /* in its config; of those, without a fault */
     AwaitedList awaited;
-    /* Of a held stream: the one that it waits for. NULL: that one is deleted. */
+    /* A held stream waits for this one. NULL means that it is deleted. */
     const struct StreamDiagnosis *awaited_stream;
 } StreamDiagnosis;
 
@@ -181,7 +181,7 @@ typedef struct DiagnosisQuery {
 
 /* NULL: this server is in no cluster. O(servers) while all is well, else O(streams). */
 Diagnosis *diagnosis_new(const Catalog *catalog, DiagnosisQuery query);
-/* The same with further parts, each O(streams). */
+/* A diagnosis can have these further parts, each of which costs O(streams). */
 enum {
     DIAGNOSE_READ_REPLICAS = 1,
     DIAGNOSE_PLACEMENT = 2,

@@ -32,7 +32,7 @@ static inline bool query_matches(const DiagnosisQuery *query, const Asset *asset
            (!query->stream.len || slice_equal(query->stream, asset->config->name));
 }
 
-/* Of the replica at that position of the assignment, which holder has. A brief lag is none. */
+/* The replica is at that position of the assignment, and holder has it. A brief lag is no fault. */
 Fault fault_of_replica(const Holder *holder, const Asset *asset, size_t at);
 void stream_set_add(StreamSet *set, Arena *arena, const Asset *asset);
 

@@ -19,7 +19,7 @@ void diagnosis_write_single_copy_remedy(Buf *out, const Diagnosis *diagnosis);
 
 /* "n2 and n3 are offline" */
 void diagnosis_write_faults(Buf *out, AwaitedList list);
-/* Of an evacuated server: what is left on it. */
+/* This tells what is left on an evacuated server. */
 void diagnosis_write_evacuation(Buf *out, const ServerDiagnosis *server);
 /* What to do if that cluster is down. */
 void diagnosis_write_failover(Buf *out, const Diagnosis *diagnosis, Slice cluster);
@@ -48,6 +48,6 @@ void diagnosis_each_line(const Diagnosis *diagnosis, void (*each)(void *cookie, 
                          void *cookie);
 /* Those lines as one text. */
 void diagnosis_write_lines(Buf *out, const Diagnosis *diagnosis);
-/* The same of a new diagnosis and its missing read replicas, for /healthz. On the catalog's worker.
- */
+/* This writes the lines of a new diagnosis and its missing read replicas, for /healthz. It runs on
+ * the catalog's worker. */
 void diagnosis_write_warning(Buf *out, const Catalog *catalog, Slice account, Slice stream);

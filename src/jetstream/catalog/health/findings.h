@@ -62,7 +62,7 @@ void findings_add(Findings *findings, FindingKind kind, Slice server, Slice text
 void findings_finish(Findings *findings);
 void findings_done(Findings *findings);
 
-/* Of a finished list. */
+/* The list must be finished. */
 bool findings_have_severity(const Findings *findings, Severity at_least);
 bool findings_have_effect(const Findings *findings, FindingEffect at_least);
 /* A JSON array. */

@@ -7,7 +7,7 @@
 /* On the stream's home: this server leads it now, and so its consumers. The advisories of many
  * consumers follow in steps. */
 void advise_stream_leader(Stream *stream);
-/* The same for a replicated consumer that was just made. */
+/* This tells the leader of a replicated consumer that was just made. */
 void advise_consumer_leader(Stream *stream, Slice consumer);
 /* The meta group has another leader, here or elsewhere. */
 void advise_meta_leader(Catalog *catalog);

@@ -107,7 +107,7 @@ static void add_stopped_mirror(OwnCheck *check, const Stream *stream) {
                  findings_format_word(&check->findings, stream_name(stream))));
 }
 
-/* Of each stream only the leader tells. */
+/* Only its leader reports on a stream. */
 static void check_streams(OwnCheck *check, const JetStream *js) {
     uint64_t group;
     void *value;

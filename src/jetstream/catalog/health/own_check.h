@@ -46,7 +46,7 @@ typedef struct OwnCheck {
 
 /* What the layers above JetStream know. It runs on the main worker, and sets the server's name. */
 typedef void OwnCheckSource(void *cookie, OwnCheck *check);
-/* Of this process, before the workers start. */
+/* The source serves the whole process. Set it before the workers start. */
 void own_check_set_source(OwnCheckSource *source, void *cookie);
 bool own_check_has_source(void);
 

@@ -32,8 +32,9 @@ typedef struct ReplicaLag {
 /* For a summary. faulty: all replicas that have a fault now, by group. Appends the groups whose lag
  * is brief, each as u32. */
 void own_report_write_lags(OwnReport *report, const ReplicaLag *faulty, size_t count, Buf *out);
-/* Likewise. Empty until the first check has ended. */
+/* A summary has these bytes too. They are empty until the first check has ended. */
 Slice own_report_bytes(const OwnReport *report);
 
-/* Of any server. *out_findings is for findings_add_packed. False: it is empty or malformed. */
+/* The report may be any server's. *out_findings is for findings_add_packed. False means that it is
+ * empty or malformed. */
 bool own_report_parse(Slice bytes, OwnFacts *out_facts, Slice *out_findings);

@@ -76,7 +76,7 @@ void server_summary_set_backup(Slice json) {
     (void)bytes_put(own_backup, slice_first(json, own_backup_len));
 }
 
-/* Of GroupFault, GroupHold and ReplicaLag, which all begin with the group. */
+/* This orders GroupFault, GroupHold and ReplicaLag, which all begin with the group. */
 static int by_group(const void *a, const void *b) {
     uint32_t x = bytes_get_u32(a), y = bytes_get_u32(b);
     return (x > y) - (x < y);

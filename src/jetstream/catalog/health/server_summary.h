@@ -47,7 +47,8 @@ typedef struct ServerSummary {
     bool is_fresh; /* else all is zero */
 } ServerSummary;
 
-/* Of this process, before the workers start. The texts must live on. */
+/* The identity is that of the whole process. Set it before the workers start. The texts must live
+ * on. */
 void server_summary_set_identity(ServerIdentity identity);
 /* The status of its backups, a JSON object. Copies it. */
 void server_summary_set_backup(Slice json);

@@ -17,5 +17,5 @@ void key_api_on_revoke(ApiCall *call);
 
 /* Takes call, whose entry is applied. */
 void key_api_answer(ApiCall *call, const StoredKey *key);
-/* The same for a revocation. created_ns: of the key; 0: not known. */
+/* This answers a revocation. created_ns is the key's, or 0 if that is not known. */
 void key_api_answer_revocation(ApiCall *call, int64_t created_ns);

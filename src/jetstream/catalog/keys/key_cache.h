@@ -34,7 +34,8 @@ const StoredKey *key_cache_find(const KeyCache *cache, Slice id);
 /* Ends wait in a later turn, when the copy has all changes that were committed before this call; or
  * after four seconds with WAIT_TIMED_OUT. */
 void key_cache_confirm(KeyCache *cache, Wait *wait);
-/* The same, but it ends as soon as key_cache_check can tell the state of that key. */
+/* This works like key_cache_confirm, but it ends as soon as key_cache_check can tell the state of
+ * that key. */
 void key_cache_await(KeyCache *cache, Slice id, Wait *wait);
 /* False: the lease has run out, so connections with stored keys must close. Renews the lease. */
 bool key_cache_keeps_connections(KeyCache *cache);

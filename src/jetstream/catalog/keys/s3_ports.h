@@ -16,6 +16,6 @@ void s3_ports_write_warnings(const Catalog *catalog, Buf *out);
 
 typedef enum Encryption { ENCRYPTION_UNKNOWN = 0, ENCRYPTION_OFF, ENCRYPTION_ON } Encryption;
 
-/* Of the stores of all members. Unless it is on, out_server names one that is the reason. On any
- * worker. */
+/* This judges the stores of all members, on any worker. Unless encryption is on, out_server names
+ * one that is the reason. */
 Encryption s3_ports_cluster_encryption(const JetStream *js, Slice *out_server);

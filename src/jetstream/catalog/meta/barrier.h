@@ -17,5 +17,5 @@ void barrier_finish(ApiCall *call, Buf *answer);
 void barrier_hold(ApiCall *call, void (*resume)(ApiCall *call));
 /* Another server's request, or its answer, which has no reply subject. On the account's home. */
 void barrier_on_request(JetStream *js, Account *account, const RemoteRequest *request);
-/* The same on a server that lacks the account, and so has nothing to wait for. */
+/* This answers on a server that lacks the account, and so has nothing to wait for. */
 void barrier_on_unknown_account(JetStream *js, const RemoteRequest *request);

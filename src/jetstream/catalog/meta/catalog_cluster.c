@@ -31,7 +31,7 @@
 
 /* Between two reports to the others. */
 #define REPORT_NS ((uint64_t)1 * NS_PER_S)
-/* The same while there is no cluster yet. */
+/* Reports come so often while there is no cluster yet. */
 #define FOUNDING_REPORT_NS ((uint64_t)200 * NS_PER_MS)
 
 static void on_timer(Timer *timer) {

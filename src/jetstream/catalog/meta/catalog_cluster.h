@@ -84,7 +84,7 @@ void neighbours_on_report(CatalogCluster *cluster, Slice name, Slice body);
 bool neighbours_has_own_jetstream(const CatalogCluster *cluster);
 /* That server has reported another JetStream, whose numbers of servers and groups mean others. */
 bool neighbour_is_foreign(const CatalogCluster *cluster, const Neighbour *other);
-/* The same, or it has the name of a member of another cluster. */
+/* That server is foreign, or it has the name of a member of another cluster. */
 bool neighbours_is_foreign(const CatalogCluster *cluster, Slice name);
 
 /* catalog_promise.c */
@@ -97,8 +97,8 @@ void promise_on_invite(CatalogCluster *cluster, Slice body);
 void promise_consider_founding(CatalogCluster *cluster);
 /* A promise leads to a replica of the meta group, or is given up. */
 void promise_judge(CatalogCluster *cluster);
-/* Of a member without a replica of the catalog: the log has entries of the meta group, and has lost
- * the first note of that replica. */
+/* On a member without a replica of the catalog, this says that the log has entries of the meta
+ * group, and has lost the first note of that replica. */
 bool promise_has_lost_creation(const Catalog *catalog);
 /* For a member: yields if the other founders have begun without it. */
 void promise_check_founders(CatalogCluster *cluster);

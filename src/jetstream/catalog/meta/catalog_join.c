@@ -114,7 +114,8 @@ static void consider_yielding(CatalogCluster *cluster) {
 
 /* ---- an empty server that waits ---- */
 
-/* Of the servers with a meta group or streams, the one that is closest to admitting this one. */
+/* Among the servers with a meta group or streams, this finds the one that is closest to admitting
+ * this one. */
 static const Neighbour *find_awaited(const CatalogCluster *cluster) {
     const Neighbour *found = NULL;
 

@@ -44,7 +44,8 @@ typedef enum FoundingStep {
 FoundingStep founding_decide(const FoundingServer *own, const FoundingServer *others, size_t count,
                              bool is_settled, size_t *out_members, size_t *out_count);
 
-/* Of own and the others: how many have that cluster name, and how many names they have. */
+/* These count among own and the others: how many have that cluster name, and how many names they
+ * have. */
 uint32_t founding_count_servers(const FoundingServer *own, const FoundingServer *others,
                                 size_t count, Slice cluster_name);
 uint32_t founding_count_clusters(const FoundingServer *own, const FoundingServer *others,

@@ -77,7 +77,7 @@ typedef struct Member {
     /* In a super-cluster, else NULL. It lives as long as Members. */
     const char *recorded_cluster;
 
-    /* Of its last report. */
+    /* Its last report said this. */
     MemberStatus status;
     MemberDisk disk;
     bool has_failed_disk; /* or one that hangs */

@@ -18,14 +18,15 @@
 
 /* So long an operator's request holds. */
 #define REQUEST_NS ((uint64_t)300 * NS_PER_S)
-/* The same of a failover, whose command repeats it. */
+/* A failover's request holds for less time, since its command repeats it. */
 #define FAILOVER_REQUEST_NS ((uint64_t)10 * NS_PER_S)
 /* So long the answer waits for a leader. Tools give up after five seconds. */
 #define ANSWER_NS  ((uint64_t)3500 * NS_PER_MS)
 #define REFUSAL_NS ((uint64_t)4 * NS_PER_S)
 /* So long the need must last: reports are up to a second old, and an election may be under way. */
 #define STEADY_NS ((uint64_t)3 * NS_PER_S)
-/* The same after an operator's request, which finds no leader and makes each server report. */
+/* This shorter time holds after an operator's request, which finds no leader and makes each server
+ * report. */
 #define REQUESTED_STEADY_NS ((uint64_t)1500 * NS_PER_MS)
 
 typedef struct Voters {
@@ -41,7 +42,8 @@ static bool is_present(const Catalog *catalog, const Member *member) {
            remote_server_is_online(member->server, catalog->js->home->now_ns);
 }
 
-/* Of a voter that is not present. One that has just gone is neither, and may have newer entries. */
+/* The member is a voter that is not present. One that has just gone is neither present nor renewed,
+ * and may have newer entries. */
 static bool is_renewed(const Catalog *catalog, const Member *member) {
     return member && (remote_server_is_online(member->server, catalog->js->home->now_ns) ||
                       catalog_hears_other_store(catalog, member_name(member), member->store));

@@ -26,8 +26,9 @@ static inline bool meta_view_leads(const MetaView *view) {
 
 /* A member of that name; nothing outside of clusters. */
 void meta_view_write(Buf *out, const char *member, const MetaView *view);
-/* Likewise, but a follower lists its peers too, though it does not know how far they are. */
+/* This works like meta_view_write, but a follower lists its peers too, though it does not know how
+ * far they are. */
 void meta_view_write_with_peers(Buf *out, const char *member, const MetaView *view);
-/* Likewise, the leader and all servers with their lag. A follower goes by their reports, which are
+/* This lists the leader and all servers with their lag. A follower goes by their reports, which are
  * up to a second old. */
 void meta_view_write_servers(Buf *out, const char *member, const MetaView *view);

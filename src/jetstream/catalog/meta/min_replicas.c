@@ -2,7 +2,7 @@
 
 #include "jetstream/catalog/plan/catalog_assign.h"
 
-/* Of one cluster, those that a stream's tags allow. */
+/* These count the servers of one cluster that a stream's tags allow. */
 typedef struct ServerCount {
     int64_t reported; /* placement can choose them */
     int64_t members;  /* with those that are down or evacuated */

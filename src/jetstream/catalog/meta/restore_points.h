@@ -20,5 +20,5 @@ void restore_points_on_message(RestorePoints *points, Slice server, Slice body);
 bool restore_points_cover_all(const RestorePoints *points);
 /* There is no meta leader, and the members that are online have different points. */
 bool restore_points_differ(const RestorePoints *points);
-/* The same; if so, it names them and the ways out. */
+/* If the points differ, this names them and the ways out. */
 bool restore_points_write_trouble(const RestorePoints *points, Buf *out);

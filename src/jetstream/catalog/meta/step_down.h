@@ -16,7 +16,8 @@ bool step_down_is_peer_ready(const PeerView *peer);
  * another server can take. Returns how many step-downs are under way or wait for their turn;
  * call it again until that is 0. */
 size_t step_down_all(JetStream *js);
-/* The same for the groups that are reluctant here (journal_set_reluctant), and not elsewhere. */
+/* This steps down only from the groups that are reluctant here (journal_set_reluctant), and not
+ * elsewhere. */
 void step_down_reluctant(JetStream *js);
 
 typedef struct SlowDisk {
@@ -24,7 +25,7 @@ typedef struct SlowDisk {
     uint32_t faster[CLUSTER_PEERS_MAX]; /* the servers with much faster disks */
     size_t faster_count;
 } SlowDisk;
-/* The same for the groups in which the faster servers are a majority. */
+/* This steps down only from the groups in which the faster servers are a majority. */
 void step_down_for_disk(JetStream *js, const SlowDisk *disk);
 
 typedef struct Successors {

@@ -34,5 +34,5 @@ bool super_cluster_is_reached(const Catalog *catalog, const Member *member);
 /* Error 10118, in the turn's arena, if the stream has a voter in a cluster of which no server is
  * online. That cluster may only be cut off, and still acknowledge writes. */
 ApiError super_cluster_check_reach(const Catalog *catalog, const Asset *asset);
-/* The same for all streams of an account. */
+/* This checks all streams of an account in that way. */
 ApiError super_cluster_check_account(const Catalog *catalog, Slice account);

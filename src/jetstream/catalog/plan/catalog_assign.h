@@ -15,8 +15,8 @@ PlanStream catalog_plan_stream(const Catalog *catalog, const Planner *planner, c
  * error's text is in the turn's arena. */
 ApiError catalog_choose(const Catalog *catalog, const Asset *asset, const StreamConfig *config,
                         const PlacementGoal *goal, uint32_t *out_servers);
-/* The same, and next then wants these servers. In a super-cluster later changes stay in their
- * cluster. */
+/* This works like catalog_choose, and next then wants these servers. In a super-cluster later
+ * changes stay in their cluster. */
 ApiError catalog_choose_next(const Catalog *catalog, const Asset *asset, const StreamConfig *config,
                              const PlacementGoal *goal, Assignment *next);
 /* For the meta leader: proposes the move, and counts it in planner. False: it has to wait. */

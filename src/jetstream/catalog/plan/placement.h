@@ -76,8 +76,9 @@ typedef enum RoomNeed {
     NEED_LIMIT,   /* for a new stream, whose size on a volume is not known: room in the limit */
     NEED_ROOM,    /* in the limit and on the volume */
     NEED_TENTH,   /* and a tenth of each stays free */
-    /* Likewise, not counting reservations. But the volume need only have room if the server gets no
-     * fuller than another one of the stream, or if the stream has only one voter left. */
+    /* A repair needs that too, without counting reservations. But the volume need only have room if
+     * the server gets no fuller than another one of the stream, or if the stream has only one voter
+     * left. */
     NEED_REPAIR,
 } RoomNeed;
 
@@ -119,7 +120,8 @@ uint64_t placement_unreserved_bytes(const PlanServer *server, Storage storage);
 /* The test of room for any new replica. */
 RoomLack placement_lack(const Planner *planner, const PlanStream *stream, const PlanServer *server,
                         RoomNeed need);
-/* The same during the copy, when the stream counts in the server's load. Reservations do not. */
+/* This is the test during the copy, when the stream counts in the server's load. Reservations do
+ * not count. */
 RoomLack placement_excess(const Planner *planner, const PlanStream *stream,
                           const PlanServer *server, RoomShare share);
 /* The part of its limit that its weight and `more` bytes take. */
@@ -168,7 +170,7 @@ Obstacle placement_obstacle(const Planner *planner, const PlanStream *stream, Va
 uint32_t placement_fill(const Planner *planner, const PlanStream *stream, Vacancy vacancy);
 
 typedef enum Misplacement { WELL_PLACED, MISPLACED_ZONE, MISPLACED_TAGS } Misplacement;
-/* Of the stream's voter on that server. A server that has not reported breaks no rule. */
+/* This judges the stream's voter on that server. A server that has not reported breaks no rule. */
 Misplacement placement_judge(const Planner *planner, const PlanStream *stream, uint32_t server);
-/* Of the first voter that is misplaced. */
+/* The result is that of the first voter that is misplaced. */
 Misplacement placement_judge_stream(const Planner *planner, const PlanStream *stream);

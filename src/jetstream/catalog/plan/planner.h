@@ -57,6 +57,6 @@ bool planner_has_upkeep(const Planner *planner);
 /* The voter that should lead instead of `leader`, by PlanServer.leads; 0: none. */
 uint32_t planner_next_leader(const Planner *planner, const Assignment *assignment, uint32_t leader);
 
-/* Of its new server that a replica may fill. Healing and balancing leave the last tenth. */
+/* A replica may fill this share of its new server. Healing and balancing leave the last tenth. */
 RoomShare move_share(MoveReason reason);
 const char *move_reason_text(MoveReason reason);

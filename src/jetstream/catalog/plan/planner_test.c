@@ -99,7 +99,7 @@ typedef struct Copies {
     unsigned voters, online, read, zones, untagged;
 } Copies;
 
-/* Of the wanted replicas on members. */
+/* Only the wanted replicas on members count. */
 static Copies copies_of(const PlanStream *stream, const Assignment *assignment) {
     Copies copies = {0};
     unsigned zone_bits = 0;

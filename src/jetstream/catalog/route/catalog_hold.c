@@ -13,7 +13,8 @@
 
 /* So long a call waits for a leader of the catalog. */
 #define LEADER_WAIT_NS ((uint64_t)4 * NS_PER_S)
-/* The same when no server with a replica of its stream is online, or a majority is long gone. */
+/* A call waits only so long when no server with a replica of its stream is online, or a majority is
+ * long gone. */
 #define OFFLINE_WAIT_NS ((uint64_t)500 * NS_PER_MS)
 
 typedef struct Held {

@@ -15,8 +15,8 @@ static __attribute__((noinline)) bool lacks_entries(const Stream *stream) {
             (status.applied + status.lag > status.last && !stream_is_cut_off_read_replica(stream)));
 }
 
-/* Of a replica that does not lead. After a crash it may lack messages that it has shown, until a
- * leader commits them again. */
+/* The replica does not lead. After a crash it may lack messages that it has shown, until a leader
+ * commits them again. */
 static bool is_whole(const StreamRef *ref) {
     Stream *stream = ref->stream;
 
@@ -39,7 +39,7 @@ static bool is_leaving(const Stream *stream) {
            assignment_marks(&assigned->assignment, assigned->own) & MARK_LEAVING;
 }
 
-/* Of a started stream. */
+/* The stream must have started. */
 static inline bool is_in_doubt(const Stream *stream) {
     return stream->is_unserved && stream_obstacles(stream) & UNSERVED_IN_DOUBT;
 }

@@ -108,7 +108,7 @@ bool bucket_is_known(JetStream *js, const Account *account, Slice bucket) {
 
 /* ---- create ---- */
 
-/* Of this cluster, by name, up to USUAL_REPLICAS_MAX. */
+/* This counts the servers of this cluster, by name, up to USUAL_REPLICAS_MAX. */
 static int64_t count_servers(const JetStream *js, bool with_removed) {
     Slice names[USUAL_REPLICAS_MAX] = {js->options->server_name};
     int64_t count = 1;

@@ -33,7 +33,7 @@ struct BucketOp {
 
 /* right: what the user needs for the request that this serves. */
 bool bucket_read(BucketOp *op, ObjectRight right);
-/* The same without a permission, for CORS: a preflight has no user. */
+/* This reads without a permission, for CORS: a preflight has no user. */
 void bucket_peek(BucketOp *op);
 /* replicas 0: bucket_usual_replicas. OBJECT_BUCKET_EXISTS: nothing has changed. */
 bool bucket_create(BucketOp *op, int64_t replicas);

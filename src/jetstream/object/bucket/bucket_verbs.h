@@ -14,7 +14,7 @@ extern const ObjectVerb BUCKET_VERB;
 #define BUCKET_ONLY_RULES LIT("rules")
 /* The account's buckets behind that one, by name. */
 extern const ObjectVerb BUCKETS_VERB;
-/* Of the meta leader, for the deadline of a request. Needs RECOVERY_LEVEL. */
+/* This asks for the meta leader's clock, for the deadline of a request. It needs RECOVERY_LEVEL. */
 extern const ObjectVerb CLOCK_VERB;
 /* Undoes CLOSE_VERB. */
 extern const ObjectVerb REOPEN_VERB;

@@ -15,7 +15,8 @@
 #include "store/log/scattered_reads.h"
 
 enum {
-    /* Of the worker's budget. A walk takes a small part of it in each turn, even if it is spent. */
+    /* The units are those of the worker's budget. A walk takes a small part of it in each turn,
+     * even if it is spent. */
     UNITS_PER_READ = 96,
     BYTES_PER_UNIT = 16,
     VISITS_PER_TURN_MIN = 32,

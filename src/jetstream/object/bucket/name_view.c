@@ -10,7 +10,8 @@
 #include "proto/bucket.h"
 
 enum {
-    /* Of the worker's budget. A step passes a few messages even if that is spent. */
+    /* The units are those of the worker's budget. A step passes a few messages even if that is
+     * spent. */
     UNITS_PER_NAME = 16,
     UNITS_PER_MESSAGE = 4,
     MESSAGES_PER_STEP_MIN = 32,

@@ -22,7 +22,8 @@ enum {
     /* A reference keeps a whole block of the log in memory. Beyond this, or beyond its own size if
      * that is narrow, an answer copies. */
     ANSWER_HELD_BYTES_MAX = 4 * 1024 * 1024,
-    /* Of descriptions for one open, each of which was cold or was replaced meanwhile. */
+    /* One open looks up at most so many descriptions, each of which was cold or was replaced
+     * meanwhile. */
     LOOKUPS_MAX = 16,
 };
 
@@ -39,7 +40,7 @@ struct Reading {
     size_t held_bytes;
     uint64_t window;
 
-    /* Of an open. The slice lies in its request. */
+    /* Only an open has a name. The slice lies in its request. */
     Slice name;
     ObjectRange range;
     uint64_t reader_id, version_id;
@@ -180,7 +181,8 @@ static Status read_at(Reading *reading, uint64_t seq, StoredMsg *out_msg) {
     return seq ? stream_read_unexpired(reading->stream, seq, out_msg) : ERR_NOT_FOUND;
 }
 
-/* Of the version that is asked for. ERR_AGAIN: description_seq has to be fetched first. */
+/* This reads the description of the version that is asked for. ERR_AGAIN means that description_seq
+ * has to be fetched first. */
 static Status read_description(Reading *reading, StoredMsg *out_msg) {
     const uint64_t id = reading->version_id;
     ObjectInfo current = {0};

@@ -32,5 +32,5 @@ typedef struct Assembly {
     Digests digests; /* SHA-256 */
 } Assembly;
 
-/* Of one that is done. The nuid lives as long as the copy. */
+/* The copy must be done. The nuid lives as long as the copy. */
 void part_copy_result(const PartCopy *copy, Assembly *out);

@@ -46,8 +46,8 @@ typedef struct UploadPart {
     uint64_t first_seq, last_seq; /* of its chunks; 0: it has none */
     uint8_t md5[UPLOAD_MD5_LEN];
     PartChecksum checksum;
-    /* Of a part that is in place: the state of the object's SHA-256 behind it. Empty: the part is
-     * staged on the nuid <id>.<attempt>. */
+    /* A part that is in place has the state of the object's SHA-256 behind it. If the state is
+     * empty, the part is staged on the nuid <id>.<attempt>. */
     uint8_t state_len;
     char state[UPLOAD_STATE_LEN_MAX];
     bool follows_deletion; /* chunks before its own may have been deleted from the subject */

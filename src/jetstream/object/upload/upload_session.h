@@ -91,7 +91,7 @@ void upload_request_fail(UploadRequest *request, ObjectResult result);
 void upload_request_fail_with(UploadRequest *request, ObjectResult result, Slice body);
 /* True: the upload is open, and has the request's key. Else the request has failed. */
 bool upload_request_finds_upload(UploadRequest *request);
-/* The same, and the bucket takes writes. */
+/* This also requires that the bucket takes writes. */
 bool upload_request_may_write(UploadRequest *request);
 /* For a step with request->call. No other request runs until this one is answered. If the lead is
  * lost, the request ends without then. */

@@ -15,7 +15,8 @@
 #include "proto/subject.h"
 
 enum {
-    /* Of the open writes of a bucket, each counted with WRITE_BYTES more. Then 10167. */
+    /* This bounds the open writes of a bucket, each counted with WRITE_BYTES more. A further one
+     * gets error 10167. */
     OPEN_BYTES_MAX = 32 * 1024 * 1024,
     WRITE_BYTES = 2048,
     KEPT_SLOTS = 1024, /* a collision only costs a sweep */

@@ -8,9 +8,9 @@
 const LifecycleRules *bucket_rules(Stream *stream);
 /* candidate gets those tags. The rule's id is borrowed as the rules are. */
 Expiry bucket_expiry(Stream *stream, ExpiryCandidate candidate, ObjectPairs tags);
-/* The same for a current object, whose info has its tags and time. */
+/* This works like bucket_expiry for a current object, whose info has its tags and time. */
 Expiry object_expiry(Stream *stream, const ObjectInfo *info);
-/* The same for a multipart upload that began at time_ns. */
+/* This works like bucket_expiry for a multipart upload that began at time_ns. */
 Expiry upload_expiry(Stream *stream, Slice key, int64_t time_ns);
 
 /* Without an expiry. */

@@ -42,7 +42,7 @@ bool chunk_writer_add(ChunkWriter *writer, ObjectChunk bytes);
 void chunk_writer_finish(ChunkWriter *writer);
 /* After on_interrupted: asks the leader what it has stored, and sends the rest. */
 void chunk_writer_resume(ChunkWriter *writer);
-/* Of the last chunk that a leader has confirmed. */
+/* This is the last chunk that a leader has confirmed. */
 uint64_t chunk_writer_last_seq(const ChunkWriter *writer);
 /* After on_end with OBJECT_OK. The chunks do not include those before its start. */
 const Hasher *chunk_writer_hasher(const ChunkWriter *writer, unsigned index);

@@ -41,7 +41,7 @@ typedef struct Commit {
     unsigned tries;
     RoomSearch room_search;
 
-    /* Of one try. */
+    /* These last for one try. */
     Arena *arena;
     Versioning versioning;
     Form forms[NAME_FORMS]; /* those that the name has; the usual one is first */
@@ -80,7 +80,7 @@ ObjectResult commit_plan(Commit *commit, TxnOps *ops);
 /* Operations that expect the sequence of form. */
 TxnOp commit_expect(const Form *form);
 TxnOp commit_describe(const Commit *commit, const Form *form, const ObjectInfo *info);
-/* The same for a version that exists, which keeps its author when it is moved or tagged. */
+/* This describes a version that exists, which keeps its author when it is moved or tagged. */
 TxnOp commit_describe_as(const Commit *commit, const Form *form, const ObjectInfo *info,
                          const AuthorText *author);
 /* A deleted description that is no version, unless form is absent. */

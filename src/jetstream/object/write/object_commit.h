@@ -13,7 +13,7 @@ typedef enum CommitKind {
     COMMIT_KINDS,
 } CommitKind;
 
-/* Likewise. */
+/* These values are sent between servers too, so they stay. */
 typedef enum CommitOrigin {
     FROM_S3 = 0,
     FROM_CLIENT,              /* of NATS, in a versioned bucket */

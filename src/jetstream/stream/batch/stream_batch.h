@@ -8,12 +8,13 @@
 #include "jetstream/stream/stream_parts.h"
 
 enum {
-    /* Of one batch: over it, 10199. */
+    /* A larger batch gets error 10199. */
     BATCH_BYTES_MAX = 40 * 1024 * 1024,
     BATCH_ID_BYTES_MAX = 64,
 };
 
-/* Of all that are open on the server: 512 MiB or a share of the memory. Over it, 10210. */
+/* All that are open on the server may take 512 MiB or a share of the memory. More get error
+ * 10210. */
 uint64_t batch_open_bytes_max(void);
 
 /* A message with Nats-Batch-Id: answers it, takes it, or commits. */
@@ -32,8 +33,8 @@ void batch_view_note(const Stream *stream, BatchView *view, const Record *member
 /* A member that was decided on: stores it, without an answer. */
 void stream_store_member(Stream *stream, const Record *member, LogPosition place, Shared *owner,
                          bool is_live);
-/* Of a whole batch: of its last member, or the first one that is refused. Borrows from the batch.
- */
+/* A whole batch has the verdict of its last member, or of the first one that is refused. The
+ * verdict borrows from the batch. */
 typedef struct BatchVerdict {
     PubVerdict verdict;
     uint64_t count; /* members that would be stored */

@@ -25,7 +25,7 @@ enum {
 
 /* Proposes an entry of txn_entry.h. Takes call, for txn_on_applied or txn_on_refused. */
 void txn_state_propose(Stream *stream, const Record *draft, const TxnChain *chain, ApiCall *call);
-/* The same for a transaction without a chain, on a single server too. The call's endpoint has
+/* This proposes a transaction without a chain, on a single server too. The call's endpoint has
  * on_applied and on_refused. If it frees as much as it stores, it passes a full disk. */
 void txn_state_propose_alone(Stream *stream, const Record *draft, ApiCall *call, bool frees_room);
 bool txn_state_is_crowded(const Stream *stream);
@@ -76,7 +76,7 @@ MUST_CHECK Status txn_state_load(Stream *stream, Slice bytes);
 
 /* The messages that an outcome has to bring along. Borrowed until the hold ends. */
 Slice txn_state_held_messages(const Stream *stream);
-/* Likewise borrowed. False: the stream is not held. */
+/* The chain is borrowed until the hold ends. False means that the stream is not held. */
 bool txn_state_held_chain(const Stream *stream, TxnChain *out_chain);
 
 typedef struct Fence {

@@ -188,7 +188,7 @@ static Status read_origin(Slice headers, Slice *out_stream, Slice *out_subject) 
     return ERR_SYNTAX;
 }
 
-/* Of one of the two levels of sources. */
+/* This is a member of one of the two levels of sources. */
 typedef struct Member {
     Slice key, json;
 } Member;

@@ -29,11 +29,11 @@ unsigned counter_check(const PubHeaders *ask, bool is_enabled, bool has_payload)
 void counter_add(CounterValue base, Slice headers, Slice increment, Buf *out_headers,
                  Buf *out_payload);
 
-/* The same for a message copied from another counter stream: adds what the origin's total has grown
- * by since it was last copied from there. headers are the copy's own, with Nats-Incr and
- * Nats-Stream-Source, which names stream and subject of the origin; origin_total is from the
- * origin's payload (counter_read). ERR_SYNTAX: headers lack one of the two, or base.sources is
- * damaged; then nothing was appended. arena is for the call. */
+/* This works like counter_add for a message copied from another counter stream: it adds what the
+ * origin's total has grown by since it was last copied from there. headers are the copy's own, with
+ * Nats-Incr and Nats-Stream-Source, which names stream and subject of the origin; origin_total is
+ * from the origin's payload (counter_read). ERR_SYNTAX means that headers lack one of the two, or
+ * that base.sources is damaged; then nothing was appended. arena is for the call. */
 MUST_CHECK Status counter_copy(CounterValue base, Slice headers, Slice origin_total, Arena *arena,
                                Buf *out_headers, Buf *out_payload);
 

@@ -17,7 +17,7 @@ enum { COSTLY_DELIVERIES = 32 };
 /* The copies of a costly one take fresh pages, whose first touch costs most. */
 enum { COSTLY_WEIGHT = 3 };
 
-/* Of a subject that has messages. */
+/* Each subject that has messages can have a total. */
 typedef struct Total {
     uint64_t seq; /* of the message that it is of; COUNTER_UNKNOWN, COUNTER_LOST: ask the index */
     CounterKind kind;

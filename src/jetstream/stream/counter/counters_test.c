@@ -65,7 +65,7 @@ static void increments_follow_the_rules(void **state) {
     stream_free(stream);
 }
 
-/* The same while other increments wait for their sync. */
+/* The rules hold while other increments wait for their sync. */
 static void increments_in_flight_follow_the_same_rules(void **state) {
     (void)state;
     Stream *stream = world_stream(COUNTED);
@@ -313,8 +313,8 @@ static void increments_of_a_batch_add_up(void **state) {
     stream_free(stream);
 }
 
-/* Of batches and single ones, all in flight; one of them is refused when it is applied, and what
- * was built on it is made anew. */
+/* Batches and single increments are all in flight. One of them is refused when it is applied, and
+ * what was built on it is made anew. */
 static void batches_in_flight_follow_each_other(void **state) {
     (void)state;
     Stream *stream = world_stream(BATCHED);

@@ -5,7 +5,7 @@
 #include "jetstream/config/versioning.h"
 #include "jetstream/stream/object/upload.h"
 
-/* Of noncurrent versions (object/version/versions.h). */
+/* The subjects of noncurrent versions begin so (object/version/versions.h). */
 #define VERSION_SUBJECT_PREFIX "$HW.V."
 
 static inline bool stream_is_versioned(const Stream *stream) {

@@ -13,7 +13,8 @@
 uint8_t delete_marker_flag(const Stream *stream);
 /* That flag if message is a delete, else 0. ask: its headers, or NULL. */
 uint8_t delete_marker_flag_of(Stream *stream, const Record *message, const PubHeaders *ask);
-/* The same for a batch or a transaction: all its messages are deletes, of different subjects. */
+/* A batch or a transaction gets that flag if all its messages are deletes, of different
+ * subjects. */
 uint8_t delete_marker_flag_of_batch(Stream *stream, const Record *batch);
 
 /* An entry with the flag was proposed (sign 1), or was applied or refused (-1). */

@@ -25,7 +25,7 @@ void stream_repair_all(Stream *stream, const char *why);
 /* After stream_settle_places. ERR_CORRUPT: messages are lost in a way that only stream_repair_all
  * mends. ERR_BUSY: the search of a long index goes on in later turns; ask again. */
 MUST_CHECK Status stream_repair_check(Stream *stream);
-/* The same search in one piece, before the replica takes part in anything: it calls
+/* This runs that search in one piece, before the replica takes part in anything. It calls
  * stream_repair_all, unless the replica is damaged already. */
 void stream_repair_after_recovery(Stream *stream);
 /* Repairs ask these replicas too, though they are no members: the survivors of a rescue. */
