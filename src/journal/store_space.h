@@ -1,10 +1,14 @@
 /* StoreSpace: applies the SpaceBudget to a store. It tells the log its limits, drives the cleaner
  * while room is tight, and decides whether publishes pass, wait or are refused.
  *
+ * Room is what the log can still write: the volume's free space, and the unused part of its own
+ * segments. The SpaceBudget has the levels of room and the step, their unit. The forecast is the
+ * part of them that coming checkpoints need (forecast.h). A full store refuses publishes.
+ *
  * Any worker lowers or raises the levels when its forecast moves. all[0] alone looks at a tight
  * store, every SPACE_POLL_MS while something happens, and decides:
  *
- * - Publishes wait below the level `publish` and the headroom. Each second of waiting halves the
+ * - Publishes wait below the level `publish` plus a headroom. Each second of waiting halves the
  *   headroom, and half of what a round gains rebuilds it, up to the level `wanted`.
  * - The store is full when the room is below `publish` and the cleaner expects no more, or when
  *   publishes have waited for 30 s. It accepts them again a quarter of a step above `publish`.

@@ -1,4 +1,7 @@
-/* What cleaner.c and clean_room.c share. All of it runs on all[0].
+/* The cleaner frees segments of the log in which most records are dead: removed or overwritten.
+ * cleaner.c and clean_room.c share this header, and run on worker 0, all[0]. Names such as `move`
+ * and `last` are levels of room (space_budget.h). A spare is an empty segment that is ready for
+ * use, the head is the segment that is being written, and a look is one run of the timer.
  *
  * A round has each group append again what it has live in some segments. One runs at a time. It
  * takes the emptiest segments before the floor, and three callers start it:
@@ -14,7 +17,7 @@
  *   written between two checkpoints.
  * - StoreSpace, while room is tight (cleaner_make_room). It takes segments below
  *   CLEAN_LIVE_PERCENT_THOROUGH, or below CLEAN_LIVE_PERCENT_MAX while publishes wait. A round of
- *   several segments leaves the level `move` and the forecast. One that needs more room has one
+ *   several segments keeps `move` and the forecast free. One that needs more room has one
  *   segment, and begins only while publishes wait and no checkpoint is about to free room. If
  *   nothing can be cleaned, snapshot transfers are ended, and at last a segment that does not fit
  *   into two thirds of the room is cleaned from its end (clean_shorten.h).
