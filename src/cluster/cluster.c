@@ -37,7 +37,7 @@ static void release_options(ClusterMain *main) {
 
 static void free_main(Cluster *cluster) {
     ClusterMain *main = cluster->main;
-    greetings_free(cluster);
+    handshakes_free(cluster);
     tunnels_free(cluster);
     missing_links_free(main->missing);
     buf_done(&main->duplicate.warning);
@@ -200,7 +200,7 @@ void cluster_start(Cluster *main) {
 
 void cluster_accept(Cluster *main, LinkKind kind, int fd) {
     ASSERT_HOME(main);
-    greeting_accept(main, kind, fd);
+    handshake_accept(main, kind, fd);
 }
 
 void cluster_set_urls(Cluster *main, const UrlLists *urls) {
@@ -227,7 +227,7 @@ void cluster_shut_down(Cluster *main) {
     routes_stop(main);
     timer_cancel(main->home, &main->main->news_timer);
     main->main->is_closed = true;
-    greetings_close(main);
+    handshakes_close(main);
     tunnels_close(main);
 }
 

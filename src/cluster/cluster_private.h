@@ -22,7 +22,7 @@
  *
  * All links begin on the main worker:
  *
- * 1. One server dials, and the two shake hands (hello.h, greeting.c). If both have dialled, the
+ * 1. One server dials, and the two shake hands (hello.h, handshake.c). If both have dialled, the
  *    connection of the one with the lower id stays. It is the control link, and makes a Member.
  * 2. The Member gets a session number, which is never used again, and by which workers name it in
  *    their mail. So mail about an earlier connection cannot touch a later one.
@@ -56,7 +56,7 @@ enum {
     /* Gossiped servers that have no link yet: more are not dialled. */
     CLUSTER_ROUTES_MAX = 1024,
     /* Connections in their handshake: further ones are closed at once. */
-    CLUSTER_GREETINGS_MAX = 4096,
+    CLUSTER_HANDSHAKES_MAX = 4096,
     IP_TEXT_BYTES = 46,
     LINK_PINGS_MAX = 2,
     /* The distance of a server is the shortest of so many round trips, the newest. */
@@ -168,8 +168,8 @@ typedef struct LinkSetup {
     uint64_t ping_interval_ns, write_deadline_ns;
     bool retries_writes;
     unsigned ping_max;
-    Slice greeting; /* sent first */
-    Slice early;    /* input that followed the handshake */
+    Slice handshake; /* sent first */
+    Slice early;     /* input that followed the handshake */
 } LinkSetup;
 
 struct PeerLink {
@@ -273,7 +273,7 @@ typedef struct KnownHash {
 } KnownHash;
 
 typedef struct Route Route;
-typedef struct Greeting Greeting;
+typedef struct PeerHandshake PeerHandshake;
 typedef struct Tunnel Tunnel;
 typedef struct MissingLinks MissingLinks;
 
@@ -288,7 +288,7 @@ struct ClusterMain {
     UrlLists urls;
     VEC(Route *) routes;
     VEC(Member *) members; /* leaving ones too, until all their links are down */
-    VEC(Greeting *) greetings;
+    VEC(PeerHandshake *) handshakes;
     VEC(Tunnel *) tunnels;
     MissingLinks *missing;
     DuplicateName duplicate;
@@ -399,13 +399,13 @@ void routes_probe(Cluster *main, Slice cluster);
 bool route_is_removed(const Cluster *main, uint64_t id);
 /* An attempt to dial has ended. id: of the server that answered, or empty. reason NULL: it has
  * succeeded, or there is a link already. */
-void route_on_greeted(Cluster *main, uint64_t route, Slice id, const char *reason);
+void route_on_handshake(Cluster *main, uint64_t route, Slice id, const char *reason);
 
-/* greeting.c: the handshake. */
-void greeting_accept(Cluster *main, LinkKind kind, int fd);
+/* handshake.c: the handshake. */
+void handshake_accept(Cluster *main, LinkKind kind, int fd);
 /* ERR_IO: see errno; no handshake has begun. */
-MUST_CHECK Status greeting_dial(Cluster *main, const DialPurpose *purpose);
+MUST_CHECK Status handshake_dial(Cluster *main, const DialPurpose *purpose);
 /* The handshake of a lane runs, or one with a server that has spoken. */
-bool greetings_are_running(const ClusterMain *main);
-void greetings_close(Cluster *main);
-void greetings_free(Cluster *main);
+bool handshakes_are_running(const ClusterMain *main);
+void handshakes_close(Cluster *main);
+void handshakes_free(Cluster *main);

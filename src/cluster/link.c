@@ -304,7 +304,7 @@ void link_open(Cluster *cluster, LinkSetup *setup) {
     timer_init(&link->backlog_timer, link_backlog_on_timer);
     timer_init(&link->timer, on_timer);
     timer_set(cluster->home, &link->timer, cluster->home->now_ns + LINK_FIRST_PING_NS);
-    conn_append(&link->conn, setup->greeting);
+    conn_append(&link->conn, setup->handshake);
     link_compression_begin(link);
     begin(link);
     if (link_is_control(link))

@@ -86,7 +86,7 @@ static void open_rig(Rig *rig, Slice early) {
                          .ping_interval_ns = NS_PER_S,
                          .ping_max = 2,
                          .agreed = COMPRESSION_OFF,
-                         .greeting = LIT("hello"),
+                         .handshake = LIT("hello"),
                          .early = arena_copy(arena, early)};
     link_open(rig->all[0]->cluster, setup);
 }
@@ -162,7 +162,7 @@ static void frames_behind_a_yield_come_in_a_later_turn(void **state) {
     close_rig(&rig);
 }
 
-static void what_is_sent_comes_behind_the_greeting(void **state) {
+static void what_is_sent_comes_behind_the_handshake(void **state) {
     static const char want[] = "hello\5\0\0\0\x20"
                                "ab"
                                "cde"
@@ -276,7 +276,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(frames_arrive_whole_and_in_order),
         cmocka_unit_test(frames_behind_a_yield_come_in_a_later_turn),
-        cmocka_unit_test(what_is_sent_comes_behind_the_greeting),
+        cmocka_unit_test(what_is_sent_comes_behind_the_handshake),
         cmocka_unit_test(frames_that_can_wait_are_held_only_under_load),
         cmocka_unit_test(a_bad_frame_ends_the_link),
         cmocka_unit_test(any_bytes_do_no_harm),

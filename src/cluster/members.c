@@ -92,7 +92,7 @@ Member *member_new(Cluster *main, LinkSetup *setup, const ClusterUrl *url,
         return NULL;
     }
     Member *namesake = member_by_name(main->main, setup->peer_name);
-    if (namesake && namesake->cluster.len) /* see greeting_is_name_taken */
+    if (namesake && namesake->cluster.len) /* see handshake_is_name_taken */
         member_leave(namesake, "Duplicate Server Name");
     close_old_lanes(main->main, setup->peer_name);
     Member *member = mem_zalloc(sizeof *member);
@@ -198,7 +198,7 @@ static void dial_lanes(Member *member) {
                                      .address = member->dialled};
         if (member->is_dialling[lane] || member->open_lanes[lane])
             continue;
-        if (greeting_dial(member->main, &purpose) == OK)
+        if (handshake_dial(member->main, &purpose) == OK)
             member->is_dialling[lane] = true;
         else
             timer_set(member->main->home, &member->timer,

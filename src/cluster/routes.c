@@ -31,7 +31,7 @@ struct Route {
     uint64_t named_by;   /* the configured route whose name has this address among others; or 0 */
     uint64_t probe_ns;   /* the last wait between two probes */
     bool has_several;    /* its name once had several addresses */
-    bool is_under_way;   /* looked up, dialled or being greeted */
+    bool is_under_way;   /* looked up, dialled or in its handshake */
     bool is_gone;        /* freed when nothing is under way */
     char *leads_to;      /* owned: id of the server that was there; NULL: not known */
     char *lost_name;     /* owned: of that server, after its link has ended; may be NULL */
@@ -397,7 +397,7 @@ static void attempt_ended(Route *route, const char *reason) {
             !reason && is_probed(route) ? next_probe_ns(route) : delay_of(route, was_refused));
 }
 
-void route_on_greeted(Cluster *main, uint64_t id, Slice server_id, const char *reason) {
+void route_on_handshake(Cluster *main, uint64_t id, Slice server_id, const char *reason) {
     Route *route = find_route(main, id);
     if (!route || !route->is_under_way)
         return;
@@ -445,7 +445,7 @@ static void dial_address(Route *route, DialAddress address) {
     char reason[128];
     route->dialled = address;
     route->is_under_way = true;
-    if (greeting_dial(route->main, &purpose) != OK)
+    if (handshake_dial(route->main, &purpose) != OK)
         attempt_ended(route, cluster_os_error(errno, reason));
 }
 
@@ -463,7 +463,7 @@ static bool has_arrived(const Route *route) {
 }
 
 ClusterDials cluster_dials(const Cluster *main) {
-    ClusterDials dials = {.is_connecting = greetings_are_running(main->main)};
+    ClusterDials dials = {.is_connecting = handshakes_are_running(main->main)};
     for (size_t i = 0; i < main->main->routes.len; i++) {
         const Route *route = main->main->routes.at[i];
         if (route->is_gone || has_arrived(route))
