@@ -222,25 +222,25 @@ static bool outgrows_room(const Checkpointer *checkpointer) {
            grown >= minus_or_zero(log_room(store->log), budget.publish) / ROOM_SHARE;
 }
 
-/* A fill has thousands of messages in one record, and can outrun any checkpoint. So it stops for
- * one after as many messages as there may be records between two. */
-static bool has_filled_much(const JournalStore *store, const AtomicCount *since) {
+/* A snapshot has thousands of messages in one record, and can outrun any checkpoint. So it stops
+ * for one after as many messages as there may be records between two. */
+static bool have_snapshots_stored_much(const JournalStore *store, const AtomicCount *since) {
     const uint64_t before = atomic_count_observe(since);
-    return atomic_count_get(&store->filled) - before >
+    return atomic_count_get(&store->snapshot_messages) - before >
            store->checkpoint_bytes / JOURNAL_CHECKPOINT_RECORD_SHARE;
 }
 
-void journal_count_filled(Journal *journal, uint64_t messages) {
+void journal_count_snapshot_messages(Journal *journal, uint64_t messages) {
     JournalStore *store = journal->store;
-    (void)atomic_count_add(&store->filled, messages);
+    (void)atomic_count_add(&store->snapshot_messages, messages);
     journal_count_stored(journal, messages);
-    journal->wants_nudge |= has_filled_much(store, &store->filled_begun);
+    journal->wants_nudge |= have_snapshots_stored_much(store, &store->snapshot_messages_begun);
 }
 
-/* A fill waits only for a checkpoint that is certain to come. */
-bool checkpointer_lags_behind_fills(const JournalStore *store) {
-    return has_filled_much(store, &store->filled_saved) && !is_held_back(store->checkpointer) &&
-           !journal_store_needs_repair(store);
+/* A snapshot transfer waits only for a checkpoint that is certain to come. */
+bool checkpointer_lags_behind_snapshots(const JournalStore *store) {
+    return have_snapshots_stored_much(store, &store->snapshot_messages_saved) &&
+           !is_held_back(store->checkpointer) && !journal_store_needs_repair(store);
 }
 
 void checkpointer_consider(Checkpointer *checkpointer) {
@@ -250,8 +250,8 @@ void checkpointer_consider(Checkpointer *checkpointer) {
     LogPosition head = log_head(log);
     checkpointer->is_due |= atomic_count_get(&checkpointer->store->checkpoint_wanted) >
                             atomic_count_get(&checkpointer->store->checkpoint_begun);
-    checkpointer->is_due |=
-        has_filled_much(checkpointer->store, &checkpointer->store->filled_begun);
+    checkpointer->is_due |= have_snapshots_stored_much(
+        checkpointer->store, &checkpointer->store->snapshot_messages_begun);
     /* A position in another segment is always more than a step away. */
     if (head - checkpointer->considered < checkpointer_step(checkpointer) && !checkpointer->is_due)
         return;
@@ -319,7 +319,8 @@ static void begin(Checkpointer *checkpointer) {
     (void)atomic_count_add(&store->checkpoint_begun, 1);
     checkpointer->requested -= checkpointer->requested > 0;
     checkpointer->is_due = checkpointer->requested > 0;
-    atomic_count_publish(&store->filled_begun, atomic_count_get(&store->filled));
+    atomic_count_publish(&store->snapshot_messages_begun,
+                         atomic_count_get(&store->snapshot_messages));
     store_memory_begin_checkpoint(store->memory);
     checkpointer->records = log_records(store->log);
     checkpointer->floor = checkpointer->begun = log_head(store->log);
@@ -354,11 +355,11 @@ static void save_replica(Saving *saving, const JournalGroup *group, State *state
     if (group->replica == NULL)
         return;
     LogPosition retained = replica_retained_floor(group->replica);
-    group->replica->fills.is_retaining = retained != 0;
+    group->replica->snapshots.is_retaining = retained != 0;
     if (retained && (!saving->retained || retained < saving->retained))
         saving->retained = retained;
     state->floor = replica_floor(group->replica, state->index);
-    group->replica->fills.is_saved_early =
+    group->replica->snapshots.is_saved_early =
         is_saved_early(saving->checkpointer, group->replica, state);
     replica_save(group->replica, state->index, &saving->replicas);
 }
@@ -632,8 +633,8 @@ static void write_done(Worker *here, OffloadJob *job) {
     store_space_end_checkpoint(checkpointer->store->space, write->status,
                                checkpointer->state_bytes);
     store_memory_end_checkpoint(checkpointer->store->memory, checkpointer->state_bytes);
-    atomic_count_publish(&checkpointer->store->filled_saved,
-                         atomic_count_get(&checkpointer->store->filled_begun));
+    atomic_count_publish(&checkpointer->store->snapshot_messages_saved,
+                         atomic_count_get(&checkpointer->store->snapshot_messages_begun));
     checkpointer->write = NULL;
     write_free(write);
     end_checkpoint(checkpointer, PHASE_IDLE);

@@ -46,7 +46,7 @@ void journal_init(Journal *journal, JournalStore *store, Worker *home, uint64_t 
     list_init(&journal->ticks.queued);
     journal->ticks.window = REPLICA_WINDOW;
     list_init(&journal->writing);
-    fills_init(journal);
+    journal_snapshots_init(journal);
     journal->forecasts = forecasts_new();
     journal->reader = log_reader_new(store->log, home, cache_bytes);
     task_init(&journal->more, on_more);
@@ -75,7 +75,7 @@ void journal_done(Journal *journal) {
     journal_free_backlogs(journal);
     journal_free_index_reads(journal);
     replicas_done(journal);
-    fills_done(journal);
+    journal_snapshots_done(journal);
     free_batches(&journal->in_flight);
     free_batches(&journal->ready);
     free_batches(&journal->unused);
@@ -210,7 +210,7 @@ static Status refusal(Journal *journal, const JournalGroup *group, const Record 
     return journal->lacks_room ? ERR_FULL : OK;
 }
 
-/* For the heads of a block, and of the note in which a fill sends an entry. */
+/* For the heads of a block, and of the note in which a snapshot sends an entry. */
 enum { HEADS_BYTES = 1024 };
 
 static bool fits_segment(const Journal *journal, const Record *draft) {
@@ -369,14 +369,15 @@ static void on_committed(Worker *home, WriteBatch *write_batch) {
  * further write. Returns the number of records added. */
 static uint32_t add_witness_note(Journal *journal, JournalBatch *batch) {
     uint32_t at;
-    if (batch->kind != BATCH_LOG || list_is_empty(&journal->writing) || !journal->fills.heard.len)
+    if (batch->kind != BATCH_LOG || list_is_empty(&journal->writing) ||
+        !journal->snapshots.heard.len)
         return 0;
     const Record note = witness_note(journal);
     if (batch->log.len + record_bytes(&note) + NOTE_BYTES > journal->batch_bytes_max)
         return 0;
     record_write(&note, journal_reserve(journal, NULL, record_bytes(&note), 1, &at));
     batch->log.unread_count++;
-    vec_clear(&journal->fills.heard);
+    vec_clear(&journal->snapshots.heard);
     return 1;
 }
 

@@ -105,11 +105,11 @@ typedef struct GroupOps {
     void (*lead)(JournalGroup *group, bool leads);
     /* give writes the group's state for a snapshot, without the log positions of this store. take
      * replaces the state with a snapshot, in recovery too; ERR_CORRUPT, ERR_VERSION. NULL: the
-     * group cannot fill a replica. */
+     * group cannot send a replica its data. */
     void (*give)(JournalGroup *group, Buf *out);
     Status (*take)(JournalGroup *group, Slice state);
-    /* Optional: the group has data beside that state, which goes in chunks (fill.h). */
-    const struct FillOps *fill;
+    /* Optional: the group has data beside that state, which goes in chunks (snapshot.h). */
+    const struct ReplicaSnapshotOps *snapshot;
     /* Optional, for an only voter without a leader. False: it does not stand for election yet. */
     bool (*may_lead_alone)(const JournalGroup *group);
     /* Optional: the leader has changed (journal_leader). */
@@ -203,8 +203,8 @@ struct JournalGroup {
     bool needs_log; /* set by ops->load: place wants the records up to index_loaded, from wherever
                        they lie in the log */
     struct Replica *replica; /* NULL: not replicated */
-    /* Not 0: partly filled with the snapshot of that entry (fill.h). The group saves both. */
-    uint64_t fill_index, fill_term;
+    /* Not 0: it has a part of the snapshot of that entry (snapshot.h). The group saves both. */
+    uint64_t snapshot_index, snapshot_term;
     GroupPause *pause;     /* not NULL: what is appended waits */
     uint64_t held;         /* entries that wait, and reserved slots; in_flight counts them too */
     GroupBacklog *backlog; /* not NULL: an entry is being applied in steps, others wait for it */
@@ -274,8 +274,8 @@ bool journal_store_needs_repair(const JournalStore *store);
 /* Recovery has found damage in entries that the checkpoint may lack. */
 bool journal_has_damage(const Journal *journal);
 /* From ops->load: an index file that the checkpoint needs is lost, or a part of it that cannot be
- * had from the log. An older checkpoint stands on another one; without that, a replica is filled
- * anew. */
+ * had from the log. An older checkpoint stands on another one; without that, a replica fetches a
+ * snapshot. */
 void journal_note_index_file_lost(Journal *journal, JournalGroup *group);
 /* From ops->load: the group makes its index again from the records, which the result reads. It may
  * write index files, of generation rebuilt_end, which it then raises. */

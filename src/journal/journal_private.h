@@ -32,8 +32,8 @@
 #include "journal/outcomes.h"
 #include "journal/progress.h"
 #include "journal/raft/replica_bulk.h"
-#include "journal/raft/replica_fill.h"
 #include "journal/raft/replica_quiet.h"
+#include "journal/raft/replica_snapshot.h"
 #include "journal/store_memory.h"
 #include "journal/store_space.h"
 #include "store/format/checkpoint.h"
@@ -58,7 +58,7 @@ enum {
     /* A group keeps a message in the checkpoint for so many bytes of log between two of them. */
     JOURNAL_INLINE_SHARE = 32 * 1024,
     /* A leader keeps the log of so many checkpoints for a late follower, if the volume has room.
-       A follower that is further behind is filled. */
+       A follower that is further behind gets a snapshot. */
     JOURNAL_RETAINED_CHECKPOINTS = 8,
     /* A checkpoint saves groups until one of these is passed, then lets the turn end. */
     JOURNAL_SAVES_PER_TURN = 64,
@@ -138,7 +138,7 @@ struct Journal {
     List replicas, due, writing;
     List replicas_gone; /* freed when no caller uses them */
     Map64 replicas_by_group;
-    JournalFills fills;
+    JournalSnapshots snapshots;
     JournalBulk bulk;
     const struct ReplicaWire *wire;
     VEC(struct Proposal *) spare_proposals;
@@ -172,14 +172,14 @@ struct JournalStore {
     Witness *witness;
     /* Checkpoints of this run, counted from 1: see journal_want_checkpoint. */
     AtomicCount checkpoint_wanted, checkpoint_begun, checkpoint_durable;
-    /* Messages that fills have stored or removed; as of the last checkpoint's beginning; and as of
-     * the beginning of the last one that has ended, even by failing. */
-    AtomicCount filled, filled_begun, filled_saved;
+    /* Messages that snapshot transfers have stored or removed; as of the last checkpoint's
+     * beginning; and as of the beginning of the last one that has ended, even by failing. */
+    AtomicCount snapshot_messages, snapshot_messages_begun, snapshot_messages_saved;
     AtomicCount retired_groups; /* retire.h */
     bool syncs_always;
     AtomicCount is_hurried;
     AtomicCount moved_records, moved_bytes, index_bytes;
-    AtomicCount fill_readers;              /* of snapshots that followers are being sent */
+    AtomicCount snapshot_readers;          /* of snapshots that followers are being sent */
     AtomicCount packed_bytes, frame_bytes; /* records that were compressed; what they take */
     AtomicCount pack_asks;                 /* groups want compression that did not before */
     AtomicCount rest_head; /* of the log, when nothing was left to do; 0 = something is */
@@ -231,8 +231,9 @@ uint64_t checkpointer_step(const Checkpointer *checkpointer);
 /* On all[0]: see journal_store_checkpoint. */
 void checkpointer_ask(Checkpointer *checkpointer, CheckpointAsk *ask);
 
-/* On any worker: fills have to wait until a checkpoint has taken their messages off the heap. */
-bool checkpointer_lags_behind_fills(const JournalStore *store);
+/* On any worker: snapshot transfers have to wait until a checkpoint has taken their messages off
+ * the heap. */
+bool checkpointer_lags_behind_snapshots(const JournalStore *store);
 
 /* The next `count` checkpoints are made as soon as may be. */
 void checkpointer_request(Checkpointer *checkpointer, unsigned count);

@@ -358,7 +358,7 @@ static void on_record_of_replica(Replay *replay, JournalGroup *group, const Reco
                                  LogPosition at) {
     /* The log may drop older records at any time; those that still count were appended again. */
     bool is_old = at < replay->replicas_from;
-    bool is_own = record->type == RECORD_REPLICA || record->type == RECORD_FILL;
+    bool is_own = record->type == RECORD_REPLICA || record->type == RECORD_SNAPSHOT;
     if (is_old && (is_own || !group->needs_log))
         return;
     if (replay->has_damage && record->term && group->replica)
@@ -653,7 +653,7 @@ static bool settle_losses(Replay *replay, Journal *journal) {
     bool is_any = false;
     LIST_FOR_EACH(link, &journal->groups) {
         JournalGroup *group = CONTAINER_OF(link, JournalGroup, link);
-        if (!journal_is_only_replica(group) || group->fill_index) {
+        if (!journal_is_only_replica(group) || group->snapshot_index) {
             journal_end_offline(journal, group);
             continue;
         }

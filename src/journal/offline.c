@@ -34,13 +34,13 @@ void journal_stop_unreadable(Journal *journal, JournalGroup *group) {
     (void)journal_want_checkpoint(journal); /* the one that has met the damage fails */
     if (!replica)
         return;
-    replica_fill_cancel(replica); /* a transfer that is under way builds on the index */
-    if (!group->fill_index && !has_other_voter(replica))
+    replica_snapshot_cancel(replica); /* a transfer that is under way builds on the index */
+    if (!group->snapshot_index && !has_other_voter(replica))
         return;
     replica->is_in_steps = false;
     replica_end_late_notes(replica, ERR_CLOSED);
-    journal_refill(group, "its index file is damaged");
-    fill_receiver_want(replica);
+    journal_want_whole_snapshot(group, "its index file is damaged");
+    snapshot_receiver_want(replica);
 }
 
 void journal_accept_loss(JournalGroup *group) {

@@ -37,7 +37,7 @@ bool journal_apply_rest(JournalGroup *group) {
         replica_log(replica, LOG_ERROR, "the end of a discarded replica cannot be read",
                     "entries=%llu",
                     (unsigned long long)(replica->committed - group->index_applied));
-    else if (!group->fill_index && group->index_applied < replica->committed)
+    else if (!group->snapshot_index && group->index_applied < replica->committed)
         return false;
     replica_leave(group);
     return true;

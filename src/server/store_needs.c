@@ -117,7 +117,7 @@ static void on_catalog_record(Needs *needs, const Record *record) {
     }
     if (record->type == RECORD_ASSIGNMENT)
         map64_put(&needs->gone, store_needs_group_of(payload), needs);
-    needs->may_all_be_gone |= record->type == RECORD_FILL;
+    needs->may_all_be_gone |= record->type == RECORD_SNAPSHOT;
 }
 
 static void read_block(Needs *needs, const ScanBlock *block) {

@@ -11,7 +11,7 @@ enum { MEMBERS_MAX = 8, REPLICAS_MAX = 64, TICKS_WITHOUT_LEADER = 5, TICKS_WITHO
 typedef struct Peer {
     uint64_t replica, next, matched;
     bool is_learner;
-    bool is_filling; /* a state was sent: it gets nothing else until consensus_filled */
+    bool is_filling; /* a state was sent: it gets nothing else until consensus_report_snapshot */
 } Peer;
 
 typedef struct Waiting { /* goes when what the sync id covers is durable */
@@ -501,7 +501,7 @@ Status consensus_transfer(Consensus *self, uint64_t to) {
     return ERR_UNSUPPORTED;
 }
 
-Status consensus_filled(Consensus *self, uint64_t replica, bool is_whole) {
+Status consensus_report_snapshot(Consensus *self, uint64_t replica, bool is_whole) {
     Peer *peer = peer_of(self, replica);
     (void)is_whole;
     if (peer)

@@ -20,7 +20,7 @@ static ReplicaStatus newest_status(const Book *book) {
     for (unsigned n = 0; n < world.count; n++) {
         const JournalGroup *group = group_on(n, book);
         if (group && journal_replica_status(group, &status) && !status.is_damaged &&
-            !group->fill_index && status.applied > newest.applied)
+            !group->snapshot_index && status.applied > newest.applied)
             newest = status;
     }
     return newest;
@@ -52,7 +52,7 @@ unsigned copies_count(const Book *book) {
     for (unsigned n = 0; n < world.count; n++) {
         const JournalGroup *group = group_on(n, book);
         if (group && journal_replica_status(group, &status))
-            count += !status.is_damaged && !group->fill_index &&
+            count += !status.is_damaged && !group->snapshot_index &&
                      count_votes(&newest, status.replica) &&
                      status.last >= required_index[book->number];
         else if (group && !newest.replica) /* the stream has never had a second replica */

@@ -367,7 +367,7 @@ static void scaled_stream_shares_payloads(void) {
     finish_shared();
 }
 
-static void filled_replica_shares_payloads(void) {
+static void replica_from_a_snapshot_shares_payloads(void) {
     begin_with_copies();
     await_shared();
     server_end(c, END_KILL);
@@ -420,7 +420,7 @@ const ClusterScenario cluster_dedup_scenarios[] = {
     SCENARIO(index_file_of_shared_messages_rots),
     SCENARIO(shared_payloads_are_erased),
     SCENARIO(scaled_stream_shares_payloads),
-    SCENARIO(filled_replica_shares_payloads),
+    SCENARIO(replica_from_a_snapshot_shares_payloads),
     SCENARIO(copy_comes_after_a_restart),
     SCENARIO(dedup_is_off_and_then_on),
     {0},

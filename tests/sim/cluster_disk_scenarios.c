@@ -69,26 +69,26 @@ static void new_streams_avoid_a_hanging_disk(void) {
     cluster_finish();
 }
 
-/* A replica that joins has fill_index 1 until its snapshot begins. */
-static bool is_being_filled(unsigned n) {
+/* A replica that joins has snapshot_index 1 until its snapshot begins. */
+static bool is_receiving_snapshot(unsigned n) {
     const Stream *stream = server_stream(n, book->name);
-    return stream && stream->group.fill_index > 1;
+    return stream && stream->group.snapshot_index > 1;
 }
 
-/* A goes on with the fill when it has lost the lead, but cannot read. */
-static void disk_hangs_in_a_fill(void) {
+/* A goes on with the snapshot transfer when it has lost the lead, but cannot read. */
+static void disk_hangs_in_a_snapshot(void) {
     begin(4);
     unsigned spare = 6 - a - b - c;
     publish(a, book, 400);
     restart(a, END_STOP); /* its messages are on disk only */
     give_lead_to(a);
     (void)client_remove_peer(b, book, c);
-    for (unsigned ms = 0; ms < SETTLE_MS && !is_being_filled(spare); ms++)
+    for (unsigned ms = 0; ms < SETTLE_MS && !is_receiving_snapshot(spare); ms++)
         world_step(1);
     world.servers[a].is_disk_stalled = true;
     publish_within(b, book, SETTLE_MS);
     world_run(ELECTIONS_MS);
-    if (is_being_filled(spare))
+    if (is_receiving_snapshot(spare))
         seed_fail("a fill waits for a former leader whose disk hangs");
     cluster_finish();
 }
@@ -429,7 +429,7 @@ const ClusterScenario cluster_disk_scenarios[] = {
     SCENARIO(all_disks_hang),
     SCENARIO(disk_of_a_follower_hangs),
     SCENARIO(new_streams_avoid_a_hanging_disk),
-    SCENARIO(disk_hangs_in_a_fill),
+    SCENARIO(disk_hangs_in_a_snapshot),
     SCENARIO(voter_has_a_slow_disk),
     SCENARIO(new_replica_replies_late),
     SCENARIO(new_streams_avoid_a_failed_disk),

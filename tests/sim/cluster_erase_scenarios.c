@@ -136,7 +136,7 @@ static void restart_from_checkpoints(void) {
     world_run(ELECTIONS_MS);
 }
 
-static void fill_a_follower(void) {
+static void send_a_follower_a_snapshot(void) {
     server_end(c, END_KILL);
     fault_wipe(c);
     server_start(c);
@@ -148,7 +148,7 @@ static void prepared_part_is_erased(void) {
 }
 
 static void prepared_part_is_erased_in_a_snapshot(void) {
-    erase_part(fill_a_follower);
+    erase_part(send_a_follower_a_snapshot);
 }
 
 const ClusterScenario cluster_erase_scenarios[] = {

@@ -203,7 +203,7 @@ static const Stream *newest_outside(const Book *book, unsigned region) {
 
     for (unsigned n = 0; n < world.count; n++) {
         const Stream *stream = regions_of(n) == region ? NULL : server_stream(n, book->name);
-        if (stream && ledger_book_of(stream) == book && !stream->group.fill_index &&
+        if (stream && ledger_book_of(stream) == book && !stream->group.snapshot_index &&
             (!newest || stream->group.index_applied > newest->group.index_applied))
             newest = stream;
     }
@@ -286,10 +286,10 @@ static bool has_meta_leader_outside(unsigned region) {
 
 /* A restart can take a replica back to before its unfinished snapshot, and so make it whole. The
  * ledger has to know that before the failover. */
-static void restart_if_filling(unsigned n) {
+static void restart_if_in_a_snapshot(unsigned n) {
     for (unsigned i = 0; i < ledger.book_count; i++) {
         const Stream *stream = server_stream(n, ledger.books[i].name);
-        if (stream && stream->group.fill_index) {
+        if (stream && stream->group.snapshot_index) {
             server_end(n, (ServerEnd)pick(3));
             server_start(n);
             world_run(QUIET_MS);
@@ -316,7 +316,7 @@ void failover_lose(unsigned region) {
     world_run(QUIET_MS);
     for (unsigned n = 0; n < world.count; n++)
         if (regions_of(n) != region)
-            restart_if_filling(n);
+            restart_if_in_a_snapshot(n);
     go_back(region);
     for (unsigned n = 0; does_crash && n < world.count; n++)
         if (regions_of(n) == region)

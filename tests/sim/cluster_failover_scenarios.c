@@ -427,8 +427,8 @@ static void replica_of_a_rejoining_server_is_promoted(void) {
 
 static bool has_whole_replica(unsigned n) {
     const Stream *stream = server_stream(n, book->name);
-    return stream && stream->state.last_seq == book->last_seq && !stream->group.fill_index &&
-           !stream->group.replica->fills.receiver;
+    return stream && stream->state.last_seq == book->last_seq && !stream->group.snapshot_index &&
+           !stream->group.replica->snapshots.receiver;
 }
 
 /* The east is lost while the stream moves to the south. A rejoining server lists no

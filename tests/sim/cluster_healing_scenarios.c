@@ -298,17 +298,17 @@ static void leaders_do_not_return_to_a_far_server(void) {
     cluster_finish();
 }
 
-static void leaders_return_to_a_new_disk_when_it_is_filled(void) {
+static void leaders_return_to_a_new_disk_when_it_has_its_snapshots(void) {
     begin_with_many_streams();
     publish(a, book, 3);
     server_end(c, END_STOP);
     fault_wipe(c);
-    world.unfilled_group = server_stream(a, book->name)->group.id;
+    world.group_without_snapshot = server_stream(a, book->name)->group.id;
     world_run(ELECTIONS_MS);
     server_start(c);
     world_run(4 * SETTLE_MS);
     require_leads(c, 0);
-    world.unfilled_group = 0;
+    world.group_without_snapshot = 0;
     world_run(2 * SETTLE_MS);
     require_leads(c, STREAMS / 3);
     cluster_finish();
@@ -378,7 +378,7 @@ const ClusterScenario cluster_healing_scenarios[] = {
     SCENARIO(leaders_return_but_not_to_a_slow_disk),
     SCENARIO(leaders_that_an_operator_has_chosen_stay),
     SCENARIO(leaders_do_not_return_to_a_far_server),
-    SCENARIO(leaders_return_to_a_new_disk_when_it_is_filled),
+    SCENARIO(leaders_return_to_a_new_disk_when_it_has_its_snapshots),
     SCENARIO(no_request_fails_while_the_leader_moves),
     SCENARIO(balance_meets_restarts),
     {"healing_meets_anything", cluster_run_with_healing},

@@ -352,7 +352,7 @@ static void store_forgets_before_its_witness_file(void) {
 static bool has_healed(unsigned n) {
     const Stream *stream = server_stream(n, book->name);
     const JournalGroup *catalog = catalog_group(world.servers[n].all[0]->jetstream->catalog);
-    return !catalog->replica->fills.receiver && !stream->group.replica->fills.receiver;
+    return !catalog->replica->snapshots.receiver && !stream->group.replica->snapshots.receiver;
 }
 
 /* Neither its WITNESS file nor a peer may take B for damaged then: C needs its vote. */
@@ -460,7 +460,7 @@ static void first_snapshot_rots_with_its_index_file(void) {
          world_step(1))
         if (world.now_ms > until_ms)
             seed_fail("no snapshot comes");
-    journal_fill_failed(&stream->group);
+    journal_snapshot_failed(&stream->group);
     fault_isolate(b);
     stream->group.wants_index_file = true;
     checkpoint(b);
@@ -612,7 +612,7 @@ static void rescue_prefers_a_whole_replica(void) {
     world_run(RETRY_MS);
     damage_note_loss(a);
     stream_drop(server_stream(a, book->name), 3, false);
-    journal_refill(&server_stream(a, book->name)->group, "its index file is lost");
+    journal_want_whole_snapshot(&server_stream(a, book->name)->group, "its index file is lost");
     cluster_finish();
 }
 

@@ -18,7 +18,7 @@
 #include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/puback.h"
-#include "jetstream/stream/replica/stream_fill.h"
+#include "jetstream/stream/replica/stream_snapshot.h"
 #include "jetstream/stream/stream_parts.h"
 #include "journal/raft/witness_private.h"
 #include "store/format/witness_file.h"
@@ -44,8 +44,8 @@ const ClusterMutant cluster_mutants[CLUSTER_MUTATIONS] = {
     [DELIVER_BEFORE_COMMIT] = {"deliver before the commit despite max_deliver",
                                "max_deliver_outlives_the_leader"},
     [MISS_NO_PULSE] = {"never miss a server", "quiet_leader_dies"},
-    [FILL_WITHOUT_REMOVALS] = {"fill without the list of removed messages",
-                               "snapshot_meets_entries"},
+    [SNAPSHOT_WITHOUT_REMOVALS] = {"fill without the list of removed messages",
+                                   "snapshot_meets_entries"},
     [RESTORED_STORE_VOTES] = {"let a store that has forgotten vote", "restored_store_votes"},
     [COPIED_STORE_VOTES] = {"take a copied store for the original", "copied_store_has_no_witness"},
     [VOTE_BEFORE_WITNESSES] = {"vote before the peers have spoken", "only_witness_is_slow"},
@@ -133,8 +133,8 @@ void mutant_replica_receive(Journal *journal, uint32_t group, const ConsensusMes
     if (group && world.drops_stream_appends && message->type == CONSENSUS_APPEND)
         return;
     const Replica *receiver = map64_get(&journal->replicas_by_group, group);
-    if (group && group == world.unfilled_group && receiver && receiver->group->index_applied == 0 &&
-        message->type != CONSENSUS_HEARTBEAT)
+    if (group && group == world.group_without_snapshot && receiver &&
+        receiver->group->index_applied == 0 && message->type != CONSENSUS_HEARTBEAT)
         return;
     if (group && message->to == world.deaf_replica)
         return;
@@ -207,10 +207,10 @@ bool mutant_consumer_limits_deliveries(const Consumer *consumer) {
     return cluster_mutation != DELIVER_BEFORE_COMMIT && real_consumer_limits_deliveries(consumer);
 }
 
-WRAP(stream_fill_write);
-Status mutant_stream_fill_write(JournalGroup *group, const Record *chunk) {
-    bool skips = cluster_mutation == FILL_WITHOUT_REMOVALS && chunk->type == RECORD_DELETE;
-    return skips ? OK : real_stream_fill_write(group, chunk);
+WRAP(stream_snapshot_write);
+Status mutant_stream_snapshot_write(JournalGroup *group, const Record *chunk) {
+    bool skips = cluster_mutation == SNAPSHOT_WITHOUT_REMOVALS && chunk->type == RECORD_DELETE;
+    return skips ? OK : real_stream_snapshot_write(group, chunk);
 }
 
 WRAP(witness_on_message);

@@ -167,7 +167,7 @@ static unsigned count_unseen_snapshots(unsigned n, const Book *book) {
 
     for (unsigned other = 0; uses_plain_probe && other < world.count; other++) {
         const Stream *stream = other == n ? NULL : server_stream(other, book->name);
-        count += stream && stream->group.fill_index;
+        count += stream && stream->group.snapshot_index;
     }
     return count;
 }

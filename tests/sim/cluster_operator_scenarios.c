@@ -409,7 +409,7 @@ static void only_a_learner_survives(void) {
     server_start(c);
     const JournalGroup *meta = catalog_group(world.servers[c].all[0]->jetstream->catalog);
     for (uint64_t until_ms = world.now_ms + SETTLE_MS;
-         !journal_leader(meta) || !meta->index_applied || meta->fill_index;) {
+         !journal_leader(meta) || !meta->index_applied || meta->snapshot_index;) {
         if (world.now_ms > until_ms)
             seed_fail("n%u does not get the catalog", c);
         world_step(1);
@@ -443,7 +443,7 @@ static void refused_barrier_reaches_no_client(void) {
 
 static bool needs_repair(unsigned n) {
     const Replica *replica = server_stream(n, book->name)->group.replica;
-    return replica_is_damaged(replica) || replica->fills.receiver ||
+    return replica_is_damaged(replica) || replica->snapshots.receiver ||
            witness_is_catalog_damaged(replica->journal->store->witness);
 }
 

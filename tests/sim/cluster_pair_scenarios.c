@@ -177,7 +177,7 @@ static void removed_store_comes_back(void) {
     cluster_finish();
 }
 
-/* The backup is of the time before the server lost its store and was filled. */
+/* The backup is of the time before the server lost its store and got a snapshot. */
 static void replaced_store_comes_back(void) {
     begin(3);
     fault_back_up(b);
@@ -191,15 +191,15 @@ static void replaced_store_comes_back(void) {
     cluster_finish();
 }
 
-/* ---- a fault in a fill ---- */
+/* ---- a fault in a snapshot transfer ---- */
 
-static bool is_being_filled(unsigned n) {
+static bool is_receiving_snapshot(unsigned n) {
     const Stream *stream = server_stream(n, book->name);
-    return stream && stream->group.fill_index > 1;
+    return stream && stream->group.snapshot_index > 1;
 }
 
 /* C was away, has lost its store, or has an old one. */
-static void begin_a_fill(void) {
+static void begin_a_snapshot(void) {
     unsigned cause = pick(3);
     world.checkpoint_bytes = CHECKPOINT_BYTES_MIN;
     begin(3);
@@ -209,7 +209,7 @@ static void begin_a_fill(void) {
     if (cause > 0)
         (cause == 1 ? fault_wipe : fault_restore)(c);
     server_start(c);
-    for (uint64_t until_ms = world.now_ms + SETTLE_MS; !is_being_filled(c); world_step(1))
+    for (uint64_t until_ms = world.now_ms + SETTLE_MS; !is_receiving_snapshot(c); world_step(1))
         if (world.now_ms > until_ms)
             break;
     world_run(pick(2) ? pick(30) : pick(300));
@@ -233,8 +233,8 @@ static void harm_disk(unsigned n) {
         disk_sim_set_capacity(disk_sim_used() + 1);
 }
 
-static void disk_fails_in_a_fill(void) {
-    begin_a_fill();
+static void disk_fails_in_a_snapshot(void) {
+    begin_a_snapshot();
     unsigned hit = pick(2) ? c : a;
     harm_disk(hit);
     for (unsigned i = pick(40); i > 0; i--) {
@@ -262,12 +262,12 @@ static void leave_c_behind(uint64_t bytes) {
 }
 
 /* The snapshot that C began with has messages that are purged meanwhile. */
-static void purge_meets_a_fill_on_a_full_disk(void) {
+static void purge_meets_a_snapshot_on_a_full_disk(void) {
     begin(3);
     leave_c_behind(SMALL_DISK_BYTES * 3 / 2);
     start_on_a_small_disk(c);
     world_run(SETTLE_MS);
-    if (!is_full(c) || !is_being_filled(c))
+    if (!is_full(c) || !is_receiving_snapshot(c))
         seed_fail("the snapshot fits on the disk");
     purge_all(a, book);
     until_there_is_room(c);
@@ -275,7 +275,7 @@ static void purge_meets_a_fill_on_a_full_disk(void) {
 }
 
 /* C's disk is nearly full, and slower than its link. The log would write all that it was handed. */
-static void fill_leaves_the_last_room(void) {
+static void snapshot_leaves_the_last_room(void) {
     enum { FREE_BYTES = SMALL_DISK_BYTES / 11 };
     begin(3);
     server_end(c, END_KILL);
@@ -285,7 +285,7 @@ static void fill_leaves_the_last_room(void) {
     for (unsigned ms = 0; ms < SETTLE_MS && !server_stream(c, book->name); ms++)
         world_step(1); /* only a server with room gets the replica */
     const Log *log = world.servers[c].store->log;
-    for (unsigned ms = 0; ms < SETTLE_MS && !is_being_filled(c); ms++) {
+    for (unsigned ms = 0; ms < SETTLE_MS && !is_receiving_snapshot(c); ms++) {
         machine_enter(c);
         disk_sim_set_capacity(disk_sim_used() + FREE_BYTES);
         world_step(1);
@@ -300,27 +300,27 @@ static void fill_leaves_the_last_room(void) {
 }
 
 /* A keeps what its snapshot has, also when that is removed. */
-static void fill_waits_for_a_hanging_disk(void) {
+static void snapshot_waits_for_a_hanging_disk(void) {
     begin(3);
     server_end(c, END_KILL);
     publish_bytes(book, SMALL_DISK_BYTES / 2);
     fault_wipe(c);
     server_start(c);
-    for (unsigned ms = 0; ms < SETTLE_MS && !is_being_filled(c); ms++)
+    for (unsigned ms = 0; ms < SETTLE_MS && !is_receiving_snapshot(c); ms++)
         world_step(1);
     world.servers[c].is_disk_stalled = true;
     world_run(REPAIR_MS);
-    if (server_stream(a, book->name)->group.replica->fills.senders.len)
+    if (server_stream(a, book->name)->group.replica->snapshots.senders.len)
         seed_fail("the leader keeps a snapshot for a disk that hangs");
     purge_all(a, book);
     cluster_finish();
 }
 
 /* The server, other than A, whose replica has a state; NOBODY: none has. */
-static unsigned filled_server(void) {
+static unsigned server_with_partial_replica(void) {
     for (unsigned n = 0; n < world.count; n++) {
         const Stream *stream = n == a ? NULL : server_stream(n, book->name);
-        if (stream && stream->group.index_applied && !stream->group.fill_index)
+        if (stream && stream->group.index_applied && !stream->group.snapshot_index)
             return n;
     }
     return NOBODY;
@@ -332,8 +332,8 @@ static void one_of_two_goes_back_to_being_a_learner(void) {
     a = watch_leader_of(book = cluster_make_book(BOOK_LOG, 1));
     publish(a, book, 6);
     (void)client_scale(a, book, 2);
-    for (uint64_t until_ms = world.now_ms + SETTLE_MS; (b = filled_server()) == NOBODY;
-         world_step(1))
+    for (uint64_t until_ms = world.now_ms + SETTLE_MS;
+         (b = server_with_partial_replica()) == NOBODY; world_step(1))
         if (world.now_ms > until_ms)
             seed_fail("no replica is filled");
     fault_isolate(b);
@@ -358,10 +358,10 @@ const ClusterScenario cluster_pair_scenarios[] = {
     SCENARIO(follower_is_full_as_it_falls_quiet),
     SCENARIO(removed_store_comes_back),
     SCENARIO(replaced_store_comes_back),
-    SCENARIO(disk_fails_in_a_fill),
-    SCENARIO(purge_meets_a_fill_on_a_full_disk),
-    SCENARIO(fill_waits_for_a_hanging_disk),
-    SCENARIO(fill_leaves_the_last_room),
+    SCENARIO(disk_fails_in_a_snapshot),
+    SCENARIO(purge_meets_a_snapshot_on_a_full_disk),
+    SCENARIO(snapshot_waits_for_a_hanging_disk),
+    SCENARIO(snapshot_leaves_the_last_room),
     SCENARIO(one_of_two_goes_back_to_being_a_learner),
     {0},
 };

@@ -216,7 +216,7 @@ static void begin_with_one_old_replica(void) {
     world_run(ELECTIONS_MS);
 }
 
-/* Returns when the new replica, B, has been filled. */
+/* Returns when the new replica, B, has got its snapshot. */
 static void begin_move(void) {
     char subject[128];
     (void)snprintf(subject, sizeof subject, "$JS.API.ACCOUNT.STREAM.MOVE.$G.%s", book->name);
@@ -224,7 +224,7 @@ static void begin_move(void) {
     for (uint64_t until_ms = world.now_ms + SETTLE_MS; world.now_ms < until_ms; world_step(1))
         for (b = 0; b < world.count; b++) {
             const Stream *stream = b == a ? NULL : server_stream(b, book->name);
-            if (stream && !stream->group.fill_index && stream->state.messages == book->last_seq)
+            if (stream && !stream->group.snapshot_index && stream->state.messages == book->last_seq)
                 return;
         }
     seed_fail("no server is filled");
@@ -244,7 +244,7 @@ static void moved_replica_has_rot_at_its_source(void) {
     cluster_finish();
 }
 
-/* B has a checkpoint of its fill, and has forgotten the records that it wrote. */
+/* B has a checkpoint of its snapshot transfer, and has forgotten the records that it wrote. */
 static void moved_replica_has_rot_at_its_target(void) {
     world.is_never_encrypted = true;
     begin_with_one_old_replica();
@@ -274,7 +274,7 @@ static void finish_with_a_disk_that_reads(void) {
     cluster_finish();
 }
 
-/* The fill gives a message up, and the new replicas get it as damaged. */
+/* The snapshot transfer gives a message up, and the new replicas get it as damaged. */
 static void only_replica_does_not_read_during_a_scaling(void) {
     begin_scaling_from_a_disk_that_does_not_read();
     world_run(SETTLE_MS);
@@ -381,7 +381,7 @@ static void replaced_replica_has_the_whole_copy(void) {
     finish_after_scrubbing();
 }
 
-/* The fill has the leader's damage, and only B can repair that. */
+/* The snapshot transfer has the leader's damage, and only B can repair that. */
 static void absent_peer_is_removed_beside_rot(void) {
     begin_with_old_replicas(4, 3);
     rot_message(a, book->at[20]);
@@ -393,7 +393,7 @@ static void absent_peer_is_removed_beside_rot(void) {
     finish_after_scrubbing();
 }
 
-/* No server is spare, so no fill reads the messages. C gets its replica back afterwards. */
+/* No server is spare, so no snapshot reads the messages. C gets its replica back afterwards. */
 static void evacuated_server_has_the_whole_copy(void) {
     begin_with_old_replicas(3, 3);
     give_lead_to(pick(2) ? a : c);
@@ -510,7 +510,7 @@ static void creation_rots_with_a_message(void) {
     cluster_finish();
 }
 
-static void creation_rots_and_a_checkpoint_precedes_the_fill(void) {
+static void creation_rots_and_a_checkpoint_precedes_the_snapshot(void) {
     begin_without_checkpoints();
     kill_and_rot_creation(b);
     rot_message(b, book->at[3]);
@@ -691,7 +691,7 @@ const ClusterScenario cluster_rot_scenarios[] = {
     SCENARIO(rot_meets_changes),
     SCENARIO(creation_rots_before_a_void_entry),
     SCENARIO(creation_rots_with_a_message),
-    SCENARIO(creation_rots_and_a_checkpoint_precedes_the_fill),
+    SCENARIO(creation_rots_and_a_checkpoint_precedes_the_snapshot),
     SCENARIO(creation_follows_a_rotten_message),
     SCENARIO(creation_rots_with_its_assignment),
     SCENARIO(creation_rots_on_all),

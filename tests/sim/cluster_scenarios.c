@@ -453,10 +453,12 @@ static void snapshot_is_interrupted(void) {
     cluster_finish();
 }
 
-/* No checkpoint of C knows of the fill, while the leader still waits for C to go on with it. */
+/* No checkpoint of C knows of the snapshot transfer, while the leader still waits for C to go on
+ * with it. */
 static void snapshot_is_forgotten(void) {
     leave_behind();
-    for (unsigned ms = 0; ms < SETTLE_MS && !server_stream(c, book->name)->group.fill_index; ms++)
+    for (unsigned ms = 0; ms < SETTLE_MS && !server_stream(c, book->name)->group.snapshot_index;
+         ms++)
         world_step(1);
     restart(c, END_POWER_CUT);
     cluster_finish();
@@ -468,7 +470,8 @@ static void snapshot_outlives_its_commit(void) {
     server_end(c, END_KILL);
     publish(a, book, 1);
     server_start(c);
-    for (unsigned ms = 0; ms < SETTLE_MS && !server_stream(c, book->name)->group.fill_index; ms++)
+    for (unsigned ms = 0; ms < SETTLE_MS && !server_stream(c, book->name)->group.snapshot_index;
+         ms++)
         world_step(1);
     server_end(a, END_KILL);
     server_end(b, END_KILL);
@@ -496,7 +499,8 @@ static void replica_diverges(void) {
     unsigned odd = pick(3);
     damage_note_loss(odd);
     stream_drop(server_stream(odd, book->name), 3, false);
-    server_stream(odd, book->name)->group.replica->fills.digest.index = 0; /* as after an entry */
+    server_stream(odd, book->name)->group.replica->snapshots.digest.index =
+        0; /* as after an entry */
     replica_wake(server_stream(odd, book->name)->group.replica);
     world_run(SETTLE_MS);
     if (!msg_index_get(server_stream(odd, book->name)->index, 3))
@@ -580,8 +584,8 @@ static void other_release_has_other_digests(void) {
         const ConsensusMessage digest = {.type = (ConsensusMessageType)MESSAGE_DIGEST,
                                          .from = others[i],
                                          .to = replica->id,
-                                         .index = replica->fills.digest.index,
-                                         .hint = ~replica->fills.digest.hash,
+                                         .index = replica->snapshots.digest.index,
+                                         .hint = ~replica->snapshots.digest.hash,
                                          .commit = UINT32_MAX};
         replica_receive(replica->journal, replica->group->id, &digest, (Slice){0});
     }

@@ -366,10 +366,10 @@ static bool has_catalog(unsigned n) {
     return journal_last_entry(catalog_group(world.servers[n].all[0]->jetstream->catalog)).index;
 }
 
-/* NULL: the survivor has no replica of it, or is in the middle of a fill. */
+/* NULL: the survivor has no replica of it, or is in the middle of a snapshot transfer. */
 static const Stream *surviving_replica(unsigned survivor, const Book *book) {
     const Stream *stream = server_stream(survivor, book->name);
-    return stream && ledger_book_of(stream) == book && !stream->group.fill_index &&
+    return stream && ledger_book_of(stream) == book && !stream->group.snapshot_index &&
                    !book->is_written_off
                ? stream
                : NULL;

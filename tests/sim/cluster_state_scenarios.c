@@ -396,7 +396,7 @@ static const Request *restore_until_revealed(void) {
 }
 
 /* The catalog has the stream, so it must come back with all of the archive. */
-static void restored_memory_stream_is_killed_before_its_fill(void) {
+static void restored_memory_stream_is_killed_before_its_snapshot(void) {
     begin_restore("\"storage\":\"memory\"", 3);
     (void)restore_until_revealed();
     world_run(pick(2) * pick(FAILOVER_MS));
@@ -408,7 +408,7 @@ static void restored_memory_stream_is_killed_before_its_fill(void) {
 }
 
 /* The assignment no longer shows that its only copy is that of a restore. */
-static void restored_stream_is_scaled_before_its_fill(void) {
+static void restored_stream_is_scaled_before_its_snapshot(void) {
     begin_restore("\"storage\":\"file\"", 3);
     const Request *restore = restore_until_revealed();
     unsigned replicas = 1 + pick(2);
@@ -428,7 +428,7 @@ static const Assignment *assignment_on_a(void) {
 }
 
 /* A is a seed no more when it restarts, and is still the only voter. */
-static void restored_stream_restarts_before_its_fill(void) {
+static void restored_stream_restarts_before_its_snapshot(void) {
     begin_restore("\"storage\":\"file\"", 3);
     (void)restore_until_revealed();
     for (uint64_t until_ms = world.now_ms + SETTLE_MS;
@@ -605,9 +605,9 @@ const ClusterScenario cluster_state_scenarios[] = {
     SCENARIO(stream_takes_the_name_of_a_restore),
     SCENARIO(restore_of_a_memory_stream_is_killed),
     SCENARIO(restored_stream_loses_its_first_replica),
-    SCENARIO(restored_memory_stream_is_killed_before_its_fill),
-    SCENARIO(restored_stream_is_scaled_before_its_fill),
-    SCENARIO(restored_stream_restarts_before_its_fill),
+    SCENARIO(restored_memory_stream_is_killed_before_its_snapshot),
+    SCENARIO(restored_stream_is_scaled_before_its_snapshot),
+    SCENARIO(restored_stream_restarts_before_its_snapshot),
     SCENARIO(restore_outlasts_meta_leaders),
     SCENARIO(restoring_server_is_cut_off),
     SCENARIO(restoring_follower_is_killed),

@@ -166,7 +166,7 @@ static void watch_replica(unsigned n, const Replica *replica) {
     if (!stream || group->index_applied == last->applied || replica->is_in_steps)
         return;
     last->applied = group->index_applied;
-    if (last->applied == 0 || group->fill_index) /* it waits for a snapshot */
+    if (last->applied == 0 || group->snapshot_index) /* it waits for a snapshot */
         return;
     seed_tell("      n%u group %u at %" PRIu64 ": %" PRIu64 " messages, %" PRIu64 " to %" PRIu64
               "\n",
@@ -251,11 +251,11 @@ bool watch_is_quiet(unsigned n, const Book *book) {
     return !replica || replica->quiet.is_quiet;
 }
 
-/* A sender that has missed the end of its fill waits for a time-out. */
+/* A sender that has missed the end of its snapshot transfer waits for a time-out. */
 static bool is_being_sent(const Book *book) {
     for (unsigned n = 0; n < world.count; n++) {
         const Stream *stream = replica_on(n, book);
-        if (stream && stream->group.replica && stream->group.replica->filling.len)
+        if (stream && stream->group.replica && stream->group.replica->sent_snapshots.len)
             return true;
     }
     return false;

@@ -51,10 +51,10 @@ typedef struct World {
     bool has_clock_steps; /* a server's time of day has jumped */
     Rand network;
     bool is_never_cleaned, sends_entries_singly, drops_stream_appends;
-    bool has_large_caches;    /* else some servers get one of 4 KiB */
-    uint32_t unfilled_group;  /* its empty replicas get only heartbeats */
-    bool has_large_payloads;  /* and segments that hold them */
-    bool repeats_payloads;    /* some publishes have the payload of an earlier one */
+    bool has_large_caches;           /* else some servers get one of 4 KiB */
+    uint32_t group_without_snapshot; /* its empty replicas get only heartbeats */
+    bool has_large_payloads;         /* and segments that hold them */
+    bool repeats_payloads;           /* some publishes have the payload of an earlier one */
     uint64_t garbled_replica; /* gets another payload in its next publish, with a good checksum */
     uint64_t deaf_replica;    /* gets no messages of its stream */
     bool has_garbled;

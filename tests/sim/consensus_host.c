@@ -51,7 +51,7 @@ static bool on_snapshot(void *cookie, uint64_t to, ConsensusState *out_state) {
     if (!chance(4))
         return false;
     *out_state = group_state_seen(&host->state);
-    host->filling_since[to % 64] = world.now;
+    host->snapshot_sent_at[to % 64] = world.now;
     return true;
 }
 
@@ -67,7 +67,7 @@ static void on_role(void *cookie, ConsensusRole role, uint64_t leader, uint64_t 
     host->serves = false;
     vec_clear(&host->proposals); /* nobody is told what became of them */
     if (role == CONSENSUS_LEADER) {
-        memset(host->filling_since, 0, sizeof host->filling_since);
+        memset(host->snapshot_sent_at, 0, sizeof host->snapshot_sent_at);
         world_on_leader(host);
         if (careless == SERVE_BEFORE_FIRST) {
             host->serves = true;
@@ -95,7 +95,7 @@ static void begin_written(ConsensusHost *host, uint64_t index) {
 
 static void on_install(void *cookie, const ConsensusState *state) {
     ConsensusHost *host = cookie;
-    host->state = host->filled;
+    host->state = host->received_state;
     host->state.index = state->index; /* the same, if the message was told */
     host->state.term = state->term;
     vec_push(&host->disk.states, host->state);
@@ -105,7 +105,7 @@ static void on_install(void *cookie, const ConsensusState *state) {
     replica_tail_replace(&host->tail, state->index, state->term);
     begin_written(host, state->index);
     host->committed = state->index;
-    world.fills++;
+    world.snapshots++;
 }
 
 /* An entry that came in the message. */
@@ -482,14 +482,15 @@ static void copy_some(ConsensusHost *host) {
 }
 
 /* A state that never arrived: the leader must hear of it. */
-static void give_up_fills(ConsensusHost *host) {
+static void give_up_snapshots(ConsensusHost *host) {
     ConsensusProgress list[MEMBERS_MAX];
     size_t count = consensus_progress(host->engine, list, MEMBERS_MAX);
     for (size_t i = 0; i < count; i++) {
-        uint64_t since = host->filling_since[list[i].replica % 64];
+        uint64_t since = host->snapshot_sent_at[list[i].replica % 64];
         if (list[i].needs_a_state && since && world.now > since + 100) {
-            host->filling_since[list[i].replica % 64] = world.now;
-            host_expect(host, "filled", consensus_filled(host->engine, list[i].replica, false));
+            host->snapshot_sent_at[list[i].replica % 64] = world.now;
+            host_expect(host, "filled",
+                        consensus_report_snapshot(host->engine, list[i].replica, false));
         }
     }
 }
@@ -501,7 +502,7 @@ void host_turn(ConsensusHost *host) {
         host_expect(host, "fetched", consensus_fetched(host->engine));
     }
     if (host->role == CONSENSUS_LEADER)
-        give_up_fills(host);
+        give_up_snapshots(host);
     host_pump(host);
     apply_some(host);
     restart_on_turn(host);

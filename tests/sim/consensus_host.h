@@ -19,7 +19,7 @@ typedef enum Careless {
     FORGET_OPEN_NOTES,         /* the floor passes what a note made void that is not durable */
     COPIES_COUNT_SINGLY,       /* of a tail that is appended again */
     TERM_OF_THE_VOTE,          /* a state is said to be of the replica's term */
-    FILL_KEEPS_INDEX,          /* a state that came is newer than the message says */
+    SNAPSHOT_KEEPS_INDEX,      /* a state that came is newer than the message says */
     RETURN_AS_THE_SAME,        /* who has forgotten something, under the same id */
     PUBLISH_WHILE_GIVING_AWAY, /* the lead */
     SLEEP_ON,                  /* only entries wake a quiet group */
@@ -40,7 +40,7 @@ typedef struct Read {
 struct ConsensusHost {
     unsigned server;
     uint64_t replica; /* 0: none is here */
-    GroupState setup; /* index 0: it has to be filled */
+    GroupState setup; /* index 0: it needs a snapshot */
     bool is_up, is_damaged;
     uint64_t paused_until;
     bool is_asleep; /* not ticked */
@@ -61,16 +61,16 @@ struct ConsensusHost {
     bool serves, is_catching_up;
     CatchUp catch_up;
     PreVotes prevotes;
-    const Packet *received; /* what `append` takes records from */
-    GroupState filled;      /* what `install` takes */
-    VEC(LogItem) proposals; /* entries that a client waits for */
+    const Packet *received;    /* what `append` takes records from */
+    GroupState received_state; /* what `install` takes */
+    VEC(LogItem) proposals;    /* entries that a client waits for */
     VEC(Read) reads;
     uint64_t sync_id; /* newest of the engine's that is not synced */
     size_t syncing;   /* items; 0: none */
     uint64_t syncing_id, sync_ends;
     uint64_t copied, copied_to; /* the tail is appended again: up to here, as far as that */
     uint64_t fetched_at;
-    uint64_t filling_since[64]; /* by replica id % 64: since when a state is under way */
+    uint64_t snapshot_sent_at[64]; /* by replica id % 64: since when a state is under way */
 };
 
 /* Opens what the disk has. False: it is damaged. */

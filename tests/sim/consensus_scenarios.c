@@ -276,7 +276,7 @@ static bool is_served_by_another(void) {
 }
 
 static bool has_overwritten(void) {
-    return world.cuts > 0 || world.fills > 0;
+    return world.cuts > 0 || world.snapshots > 0;
 }
 
 /* A wrote what nobody else has, which is overwritten. A checkpoint is made at that moment, and

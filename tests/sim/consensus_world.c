@@ -208,16 +208,16 @@ void world_lull(void) {
 }
 
 /* A state is fetched from any replica that has it, which may have applied more since. */
-static bool fill(ConsensusHost *host, Packet *packet) {
+static bool install_snapshot(ConsensusHost *host, Packet *packet) {
     for (unsigned i = 0; i < world.server_count; i++) {
         const ConsensusHost *other = &world.hosts[(host->server + 1 + i) % world.server_count];
         if (!other->is_up || other == host || other->state.index < packet->message.index ||
             !group_state_member(&other->state, host->replica))
             continue;
-        host->filled = other->state;
-        if (careless == FILL_KEEPS_INDEX)
+        host->received_state = other->state;
+        if (careless == SNAPSHOT_KEEPS_INDEX)
             return true;
-        ConsensusState state = group_state_seen(&host->filled);
+        ConsensusState state = group_state_seen(&host->received_state);
         packet->message.index = state.index;
         packet->message.index_term = state.term;
         packet->message.members = state.members;
@@ -233,7 +233,7 @@ static void deliver(Packet *packet) {
         return;
     if (careless != SLEEP_ON || packet->message.count)
         host->is_asleep = false;
-    if (type == CONSENSUS_SNAPSHOT && !fill(host, packet))
+    if (type == CONSENSUS_SNAPSHOT && !install_snapshot(host, packet))
         return;
     if (packet->message.count || type == CONSENSUS_SNAPSHOT)
         host_pump(host);

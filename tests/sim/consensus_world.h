@@ -47,7 +47,7 @@ typedef struct ConsensusWorld {
     bool drops_appends;
     uint64_t contents, requests;
     uint64_t acknowledged; /* index of the newest entry that a client knows to be stored */
-    uint64_t reads, changes, fills, cuts, copies; /* how often */
+    uint64_t reads, changes, snapshots, cuts, copies; /* how often */
 } ConsensusWorld;
 
 extern ConsensusWorld world;

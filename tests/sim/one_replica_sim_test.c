@@ -120,7 +120,7 @@ Status consensus_transfer(Consensus *self, uint64_t to) {
     return ERR_CLOSED;
 }
 
-Status consensus_filled(Consensus *self, uint64_t replica, bool is_whole) {
+Status consensus_report_snapshot(Consensus *self, uint64_t replica, bool is_whole) {
     (void)self, (void)replica, (void)is_whole;
     return OK;
 }
@@ -309,8 +309,8 @@ static void receive_entries(uint64_t first, uint64_t last) {
 
 static void receive_state(uint64_t index) {
     Buf records = {0};
-    add_record(&records, &(Record){.type = RECORD_FILL,
-                                   .flags = REPLICA_FILL_STATE,
+    add_record(&records, &(Record){.type = RECORD_SNAPSHOT,
+                                   .flags = REPLICA_SNAPSHOT_STATE,
                                    .group = group.id,
                                    .payload = slice_from(&index, sizeof index)});
     receive(&(ConsensusMessage){.type = CONSENSUS_SNAPSHOT,
@@ -508,7 +508,7 @@ static void a_start_keeps_no_state_that_the_checkpoint_has(void **state) {
     stop();
     start(7);
     assert_int_equal(group.index_loaded, 20);
-    assert_null(group.replica->fill.ptr);
+    assert_null(group.replica->snapshot.ptr);
     end();
 }
 

@@ -80,7 +80,7 @@ static struct {
     uint64_t value, now, checkpoint_bytes;
     unsigned cut_off;      /* this server hears nobody, and nobody hears it; 0: none */
     uint32_t shared_group; /* 0: the catalog, which notes what it applies */
-    uint64_t leads, lost_leads, kills, replayed, filled, reads;
+    uint64_t leads, lost_leads, kills, replayed, snapshots, reads;
     unsigned urgent, paced; /* servers whose first append went that way, a bit each */
     bool is_calm, is_telling;
     jmp_buf end;
@@ -196,7 +196,7 @@ static void on_lead(JournalGroup *group, bool leads) {
 }
 
 static Status on_take(JournalGroup *group, Slice state) {
-    world.filled++;
+    world.snapshots++;
     return on_load(group, state);
 }
 
@@ -480,7 +480,9 @@ static void replicate_one(unsigned readers) {
 }
 
 static void judge_urgency(void) {
-    enum { ROUNDS_TO_PIPELINE = 10 }; /* a leader probes a follower that was filled or away */
+    enum {
+        ROUNDS_TO_PIPELINE = 10
+    }; /* a leader probes a follower that got a snapshot or was away */
     int needed = world.shared_group ? 1 : 2;
     for (unsigned i = 0; i < ROUNDS_TO_PIPELINE; i++)
         replicate_one(0);
@@ -549,7 +551,7 @@ static bool run_seed(uint64_t seed, bool is_telling, char *out_problem, size_t p
     tell("%zu acknowledged, %llu leaders, %llu kills, %llu entries listed at starts, %llu "
          "filled, %llu reads\n",
          world.acked.len, (unsigned long long)world.leads, (unsigned long long)world.kills,
-         (unsigned long long)world.replayed, (unsigned long long)world.filled,
+         (unsigned long long)world.replayed, (unsigned long long)world.snapshots,
          (unsigned long long)world.reads);
     for (unsigned i = 0; i < SERVERS; i++)
         kill_server(&world.servers[i]);

@@ -382,7 +382,7 @@ static void a_follower_cannot_save_its_snapshot(void) {
 
 static bool is_snapshot_sent(void) {
     for (unsigned n = 0; n < world.count; n++)
-        if (world.servers[n].is_up && atomic_count_get(&world.servers[n].store->fill_readers))
+        if (world.servers[n].is_up && atomic_count_get(&world.servers[n].store->snapshot_readers))
             return true;
     return false;
 }

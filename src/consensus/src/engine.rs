@@ -314,7 +314,7 @@ impl Engine {
         OK
     }
 
-    pub fn filled(&mut self, replica: u64, is_whole: bool) {
+    pub fn report_snapshot(&mut self, replica: u64, is_whole: bool) {
         let status = if is_whole { SnapshotStatus::Finish } else { SnapshotStatus::Failure };
         self.raw.report_snapshot(replica, status);
     }

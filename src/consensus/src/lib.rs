@@ -153,8 +153,12 @@ pub extern "C" fn consensus_transfer(consensus: &mut Consensus, to: u64) -> u32 
 }
 
 #[no_mangle]
-pub extern "C" fn consensus_filled(consensus: &mut Consensus, replica: u64, is_whole: bool) -> u32 {
-    consensus.run(|engine| engine.filled(replica, is_whole))
+pub extern "C" fn consensus_report_snapshot(
+    consensus: &mut Consensus,
+    replica: u64,
+    is_whole: bool,
+) -> u32 {
+    consensus.run(|engine| engine.report_snapshot(replica, is_whole))
 }
 
 #[no_mangle]

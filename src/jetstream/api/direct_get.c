@@ -361,7 +361,8 @@ static void direct_ended(StateWait *wait, WaitEnd end) {
     Stream *stream = wait->stream;
     Api *api = stream->js->api; /* NULL: the server stops */
 
-    /* The replica leaves, or a fill begins. When the mail arrives, the get goes to the leader. */
+    /* The replica leaves, or a snapshot transfer begins. When the mail arrives, the get goes to the
+     * leader. */
     if (end == WAIT_ABANDONED && api)
         forward_to(api_port_of(api, stream->account), stream->group.home, &waiting->message,
                    direct_get_on_message);

@@ -147,7 +147,7 @@ static void a_key_that_is_overwritten_while_the_disk_reads_it_is_found(void **st
     }
 }
 
-/* As when its replica leaves, or a fill begins. */
+/* As when its replica leaves, or a snapshot transfer begins. */
 static void a_get_whose_read_is_abandoned_gets_no_responders(void **state) {
     static const char *const bodies[] = {"{\"seq\":50}", "{\"seq\":50,\"batch\":2}"};
     (void)state;

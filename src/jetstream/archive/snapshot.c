@@ -154,7 +154,7 @@ static void run(Task *task);
 void snapshot_end_all(Stream *stream, Slice status) {
     LIST_FOR_EACH(link, &stream->watches) {
         StreamCursor *cursor = CONTAINER_OF(link, StreamCursor, removals.link);
-        if (cursor->wake->run != run) /* of a fill */
+        if (cursor->wake->run != run) /* of a replica's snapshot */
             continue;
         Snapshot *snapshot = CONTAINER_OF(cursor, Snapshot, reader.cursor);
         if (status.len)

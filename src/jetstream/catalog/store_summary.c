@@ -162,7 +162,7 @@ static void take_server(Members *members, const Record *record) {
 /* A snapshot counts when the note of its state follows. */
 static void take_note(Reading *reading, const Record *record) {
     ReplicaNote note;
-    if (record->type == RECORD_FILL) {
+    if (record->type == RECORD_SNAPSHOT) {
         if (record->subject.len != sizeof(uint64_t) || bytes_get_u64(record->subject.ptr) == 0)
             buf_clear(&reading->snapshot);
         buf_append(&reading->snapshot, record->payload);
@@ -198,7 +198,7 @@ static void take_record(Reading *reading, const Record *record) {
     else if (record->type == RECORD_MEMBER || record->type == RECORD_SERVER ||
              record->type == RECORD_SERVER_CLUSTER)
         take_server(reading->summary->members, record);
-    else if (record->type == RECORD_FILL || record->type == RECORD_REPLICA)
+    else if (record->type == RECORD_SNAPSHOT || record->type == RECORD_REPLICA)
         take_note(reading, record);
     else if (record->type == RECORD_STREAM_DELETE && known && bytes_cut_u32(&payload, &group) &&
              known->group == group)

@@ -12,7 +12,7 @@
 #include "base/mem.h"
 #include "jetstream/compact/stream_move_private.h"
 #include "journal/maintenance/share.h"
-#include "journal/raft/fill.h"
+#include "journal/raft/snapshot.h"
 
 enum {
     /* A piece ends when it has read so much, or has a new blob: later messages may need that. */
@@ -96,7 +96,7 @@ static void scan_some(StreamMove *self) {
 /* These states end by themselves, so a later round tries again. */
 static bool must_wait(const Stream *stream) {
     const JournalGroup *group = &stream->group;
-    return group->fill_index || journal_is_damaged(group) || journal_is_paused(group) ||
+    return group->snapshot_index || journal_is_damaged(group) || journal_is_paused(group) ||
            journal_health(stream->js->journal) != OK;
 }
 

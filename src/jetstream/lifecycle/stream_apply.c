@@ -27,8 +27,8 @@
 #include "jetstream/stream/object/object_closing.h"
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/purge/split_purge.h"
-#include "jetstream/stream/replica/stream_fill.h"
 #include "jetstream/stream/replica/stream_repair.h"
+#include "jetstream/stream/replica/stream_snapshot.h"
 #include "jetstream/stream/republish.h"
 #include "jetstream/stream/roster.h"
 #include "jetstream/stream/schedule/schedules.h"
@@ -277,8 +277,8 @@ static bool apply_by_type(Stream *stream, const Entry *entry) {
 
 static void apply_note(Stream *stream, const Entry *entry) {
     uint8_t kind = entry->context ? entry->context->kind : 0;
-    if (kind == PROPOSED_FILL)
-        stream_fill_apply(stream, entry->record, entry->place);
+    if (kind == PROPOSED_SNAPSHOT)
+        stream_snapshot_apply(stream, entry->record, entry->place);
     else if (kind == PROPOSED_REPAIR)
         stream_repair_apply(stream, entry->record, entry->place);
     else
@@ -470,8 +470,8 @@ static void refuse_other(Stream *stream, const Record *record, const ProposalCon
                          Status why) {
     if (context->kind == PROPOSED_MOVED)
         stream_move_completed(stream, why);
-    else if (context->kind == PROPOSED_FILL)
-        journal_fill_failed(&stream->group);
+    else if (context->kind == PROPOSED_SNAPSHOT)
+        journal_snapshot_failed(&stream->group);
     else if (context->kind == PROPOSED_REPAIR)
         stream_repair_apply(stream, record, 0);
     else if (context->kind == PROPOSED_JUMP)
@@ -656,5 +656,5 @@ const GroupOps stream_group_ops = {
     .load = stream_load,
     .give = stream_give,
     .take = stream_take,
-    .fill = &stream_fill_ops,
+    .snapshot = &stream_snapshot_ops,
 };

@@ -16,5 +16,5 @@ void stream_give(JournalGroup *group, Buf *out);
 MUST_CHECK Status stream_load_given(Stream *stream, Slice state);
 
 /* stream_replica.c */
-extern const struct FillOps stream_fill_ops;
+extern const struct ReplicaSnapshotOps stream_snapshot_ops;
 MUST_CHECK Status stream_take(JournalGroup *group, Slice state);

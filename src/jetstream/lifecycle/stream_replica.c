@@ -1,5 +1,6 @@
-/* A stream as a replica that is filled (journal/raft/fill.h). The state behind its messages is that
- * of a checkpoint (stream_save.c), without the messages and without what only this store knows. */
+/* A stream as a replica that installs a snapshot (journal/raft/snapshot.h). The state behind its
+ * messages is that of a checkpoint (stream_save.c), without the messages and without what only this
+ * store knows. */
 #include "base/hash.h"
 #include "jetstream/archive/snapshot.h"
 #include "jetstream/consumer/hosting.h"
@@ -7,15 +8,15 @@
 #include "jetstream/source/source.h"
 #include "jetstream/stream/handoff.h"
 #include "jetstream/stream/object/object_state.h"
-#include "jetstream/stream/replica/stream_fill.h"
 #include "jetstream/stream/replica/stream_repair.h"
+#include "jetstream/stream/replica/stream_snapshot.h"
 #include "jetstream/stream/stream_group.h"
 #include "journal/offline.h"
 
 /* Leaves the messages and the config. */
 static Status reset(Stream *stream) {
     hosting_release(stream);
-    Status status = stream->is_started ? ERR_BUSY : stream_fill_reset(stream);
+    Status status = stream->is_started ? ERR_BUSY : stream_snapshot_reset(stream);
     if (status != OK)
         return status;
     journal_end_offline(stream->js->journal, &stream->group);
@@ -51,7 +52,7 @@ Status stream_take(JournalGroup *group, Slice state) {
         (void)reset(stream);
         return status;
     }
-    stream_fill_settle(stream);
+    stream_snapshot_settle(stream);
     if (stream->config->compression_s2)
         journal_ask_pack(stream->js->journal, true);
     return OK;
@@ -65,7 +66,9 @@ static uint64_t position(const JournalGroup *group) {
 static Status check(JournalGroup *group) {
     Stream *stream = (Stream *)group;
     stream_settle_places(stream);
-    return group->fill_index || stream_repair_may_refill(stream) ? stream_repair_check(stream) : OK;
+    return group->snapshot_index || stream_repair_may_want_snapshot(stream)
+               ? stream_repair_check(stream)
+               : OK;
 }
 
 static uint64_t digest(const JournalGroup *group) {
@@ -83,15 +86,15 @@ static void on_told(JournalGroup *group, uint64_t from, const Record *record) {
         stream_repair_on_told(group, from, record);
 }
 
-const FillOps stream_fill_ops = {
-    .open = stream_fill_open,
-    .read = stream_fill_read,
-    .close = stream_fill_close,
+const ReplicaSnapshotOps stream_snapshot_ops = {
+    .open = stream_snapshot_open,
+    .read = stream_snapshot_read,
+    .close = stream_snapshot_close,
     .position = position,
     .check = check,
-    .fits = stream_fill_fits,
+    .fits = stream_snapshot_fits,
     .begin = begin,
-    .write = stream_fill_write,
+    .write = stream_snapshot_write,
     .digest = digest,
     .told = on_told,
 };

@@ -1,4 +1,4 @@
-/* A stream gives snapshots of itself while it changes, and is then filled with them. */
+/* A stream gives snapshots of itself while it changes, and then installs them. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/hash.h"
-#include "jetstream/stream/replica/stream_fill.h"
+#include "jetstream/stream/replica/stream_snapshot.h"
 #include "jetstream/stream/stream_subscriptions.h"
 #include "rig/world_stream.h"
 
@@ -63,34 +63,34 @@ static uint64_t hash_messages(Stream *stream) {
 
 static Taken take(Stream *stream, uint64_t position, uint64_t changes_per_chunk) {
     Taken taken = {.position = position,
-                   .digest = stream_fill_ops.digest(&stream->group),
+                   .digest = stream_snapshot_ops.digest(&stream->group),
                    .messages = hash_messages(stream)};
-    FillReader *reader = stream_fill_open(&stream->group, position, &(Task){0});
+    ReplicaSnapshotReader *reader = stream_snapshot_open(&stream->group, position, &(Task){0});
     Record chunk;
     stream_give(&stream->group, &taken.state);
     change(stream, changes_per_chunk);
-    for (Status status; (status = stream_fill_read(reader, &chunk)) != ERR_NOT_FOUND;) {
+    for (Status status; (status = stream_snapshot_read(reader, &chunk)) != ERR_NOT_FOUND;) {
         assert_int_equal(status, OK);
         record_write(&chunk, buf_reserve(&taken.chunks, record_bytes(&chunk)));
         taken.chunks.len += record_bytes(&chunk);
         change(stream, changes_per_chunk);
     }
-    stream_fill_close(reader);
+    stream_snapshot_close(reader);
     return taken;
 }
 
-static Status fill(Stream *stream, const Taken *taken) {
+static Status install_snapshot(Stream *stream, const Taken *taken) {
     Record chunk;
     size_t used;
     if (stream->is_started) {
         stream_unsubscribe(stream);
         stream_parts_abandon(stream);
     }
-    stream->group.fill_index = 1;
-    assert_int_equal(stream_fill_ops.begin(&stream->group, taken->position), OK);
+    stream->group.snapshot_index = 1;
+    assert_int_equal(stream_snapshot_ops.begin(&stream->group, taken->position), OK);
     for (Slice rest = buf_slice(&taken->chunks); record_parse_trusted(rest, &chunk, &used) == OK;
          rest = slice_from_at(rest, used)) {
-        while (stream_fill_write(&stream->group, &chunk) == ERR_AGAIN)
+        while (stream_snapshot_write(&stream->group, &chunk) == ERR_AGAIN)
             continue;
         if (script.applied_count < script.entry_count)
             script.entries[script.applied_count].record.index = 0; /* a replica's note */
@@ -104,10 +104,10 @@ static void taken_done(Taken *taken) {
     buf_done(&taken->state);
 }
 
-static void fill_and_compare(Stream *stream, Taken *taken) {
-    assert_int_equal(fill(stream, taken), OK);
+static void install_and_compare(Stream *stream, Taken *taken) {
+    assert_int_equal(install_snapshot(stream, taken), OK);
     assert_int_equal(hash_messages(stream), taken->messages);
-    assert_int_equal(stream_fill_ops.digest(&stream->group), taken->digest);
+    assert_int_equal(stream_snapshot_ops.digest(&stream->group), taken->digest);
     taken_done(taken);
 }
 
@@ -124,7 +124,7 @@ static void end(Stream *stream) {
     script_end();
 }
 
-static void a_fill_leaves_the_stream_of_the_snapshots_moment(void **state) {
+static void a_snapshot_leaves_the_stream_of_its_moment(void **state) {
     (void)state;
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         Stream *stream = begin(seed);
@@ -133,8 +133,8 @@ static void a_fill_leaves_the_stream_of_the_snapshots_moment(void **state) {
         Taken first = take(stream, 0, rand_below(&dice, 30));
         change(stream, rand_below(&dice, 100));
         Taken second = take(stream, position, rand_below(&dice, 30));
-        fill_and_compare(stream, &first);
-        fill_and_compare(stream, &second);
+        install_and_compare(stream, &first);
+        install_and_compare(stream, &second);
         end(stream);
     }
 }
@@ -146,7 +146,7 @@ static void a_message_that_the_leader_cannot_read_arrives_as_damaged(void **stat
         (void)world_request(stream, "s.x", "Nats-TTL: 1h\n", "value");
     assert_true(stream_mark_damaged(stream, 2));
     Taken taken = take(stream, 0, 0);
-    fill_and_compare(stream, &taken);
+    install_and_compare(stream, &taken);
     assert_int_equal(stream->state.damaged, 1);
     end(stream);
 }
@@ -159,7 +159,7 @@ static void a_message_that_arrives_as_damaged_expires_as_on_the_leader(void **st
     int64_t due_ns = msg_index_get(stream->index, 3)->time_ns + 3600ll * 1000000000;
     assert_true(stream_mark_damaged(stream, 2));
     Taken taken = take(stream, 0, 0);
-    fill_and_compare(stream, &taken);
+    install_and_compare(stream, &taken);
     assert_true(stream_expire(stream, due_ns - 1000000000, UINT64_MAX, false));
     assert_int_equal(stream->state.messages, 3);
     assert_true(stream_expire(stream, due_ns, UINT64_MAX, false));
@@ -167,41 +167,41 @@ static void a_message_that_arrives_as_damaged_expires_as_on_the_leader(void **st
     end(stream);
 }
 
-/* The states of both fills lack the time at which it expires. */
-static void fills_resume_when_a_message_with_a_time_to_live_rots_meanwhile(void **state) {
+/* The states of both snapshot transfers lack the time at which it expires. */
+static void snapshots_resume_when_a_message_with_a_time_to_live_rots_meanwhile(void **state) {
     (void)state;
     Stream *stream = begin(1);
-    FillReader *readers[2];
+    ReplicaSnapshotReader *readers[2];
     Record chunk;
     (void)world_request(stream, "s.x", "Nats-TTL: 1h\n", "value");
     for (int i = 0; i < 2; i++)
-        readers[i] = stream_fill_open(&stream->group, 0, &(Task){0});
+        readers[i] = stream_snapshot_open(&stream->group, 0, &(Task){0});
     assert_true(stream_mark_damaged(stream, 1));
     for (int i = 0; i < 2; i++) {
-        assert_int_equal(stream_fill_read(readers[i], &chunk), ERR_IO);
-        stream_fill_close(readers[i]);
+        assert_int_equal(stream_snapshot_read(readers[i], &chunk), ERR_IO);
+        stream_snapshot_close(readers[i]);
     }
     Taken taken = take(stream, 0, 0);
-    fill_and_compare(stream, &taken);
+    install_and_compare(stream, &taken);
     end(stream);
 }
 
 static void
-a_replica_that_lacks_an_older_message_fails_its_fill_and_keeps_the_others(void **state) {
+a_replica_that_lacks_an_older_message_fails_its_snapshot_and_keeps_the_others(void **state) {
     (void)state;
     Stream *stream = begin(1);
     for (int i = 0; i < 3; i++)
         (void)world_request(stream, "s.x", NULL, "value");
     Taken taken = take(stream, 3, 0);
     stream_drop(stream, 2, false);
-    assert_int_equal(fill(stream, &taken), ERR_CORRUPT);
-    assert_int_equal(stream_fill_ops.position(&stream->group), 3);
+    assert_int_equal(install_snapshot(stream, &taken), ERR_CORRUPT);
+    assert_int_equal(stream_snapshot_ops.position(&stream->group), 3);
     assert_int_equal(stream->state.messages, 2);
     taken_done(&taken);
     end(stream);
 }
 
-static void a_good_fill_follows_any_garbled_one(void **state) {
+static void a_good_snapshot_follows_any_garbled_one(void **state) {
     (void)state;
     Stream *stream = begin(1);
     for (int i = 0; i < 3; i++)
@@ -210,21 +210,22 @@ static void a_good_fill_follows_any_garbled_one(void **state) {
     for (size_t at = 0; at < taken.chunks.len; at++) {
         char before = taken.chunks.ptr[at];
         taken.chunks.ptr[at] = (char)rand_u64(&dice);
-        (void)fill(stream, &taken);
+        (void)install_snapshot(stream, &taken);
         taken.chunks.ptr[at] = before;
     }
-    fill_and_compare(stream, &taken);
+    install_and_compare(stream, &taken);
     end(stream);
 }
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_fill_leaves_the_stream_of_the_snapshots_moment),
+        cmocka_unit_test(a_snapshot_leaves_the_stream_of_its_moment),
         cmocka_unit_test(a_message_that_the_leader_cannot_read_arrives_as_damaged),
         cmocka_unit_test(a_message_that_arrives_as_damaged_expires_as_on_the_leader),
-        cmocka_unit_test(fills_resume_when_a_message_with_a_time_to_live_rots_meanwhile),
-        cmocka_unit_test(a_replica_that_lacks_an_older_message_fails_its_fill_and_keeps_the_others),
-        cmocka_unit_test(a_good_fill_follows_any_garbled_one),
+        cmocka_unit_test(snapshots_resume_when_a_message_with_a_time_to_live_rots_meanwhile),
+        cmocka_unit_test(
+            a_replica_that_lacks_an_older_message_fails_its_snapshot_and_keeps_the_others),
+        cmocka_unit_test(a_good_snapshot_follows_any_garbled_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

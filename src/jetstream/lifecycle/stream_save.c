@@ -30,16 +30,16 @@ typedef struct Section {
     Status (*load)(Stream *stream, Slice bytes);
 } Section;
 
-static void save_fill(Stream *stream, Buf *out) {
-    if (!stream->group.fill_index)
+static void save_snapshot(Stream *stream, Buf *out) {
+    if (!stream->group.snapshot_index)
         return;
-    packed_write_u64(out, stream->group.fill_index);
-    packed_write_u64(out, stream->group.fill_term);
+    packed_write_u64(out, stream->group.snapshot_index);
+    packed_write_u64(out, stream->group.snapshot_term);
 }
 
-static Status load_fill(Stream *stream, Slice bytes) {
-    bool is_whole = packed_read_u64(&bytes, &stream->group.fill_index) &&
-                    (!bytes.len || packed_read_u64(&bytes, &stream->group.fill_term));
+static Status load_snapshot(Stream *stream, Slice bytes) {
+    bool is_whole = packed_read_u64(&bytes, &stream->group.snapshot_index) &&
+                    (!bytes.len || packed_read_u64(&bytes, &stream->group.snapshot_term));
     return is_whole ? OK : ERR_CORRUPT;
 }
 
@@ -61,9 +61,9 @@ static const Section sections[] = {
     {28, write_receipts_save, write_receipts_load},
     {4, schedules_save, schedules_load},
     {5, schedules_save_recurring, schedules_load_recurring},
-    /* These sections belong to this store alone, so a fill leaves them out. */
+    /* These sections belong to this store alone, so a snapshot leaves them out. */
     {BLOBS_SECTION, stream_blobs_save, stream_blobs_load},
-    {41, save_fill, load_fill},
+    {41, save_snapshot, load_snapshot},
     {42, stream_fingerprints_save, stream_fingerprints_load},
 };
 enum { SECTION_COUNT = sizeof sections / sizeof sections[0], LOCAL_SECTIONS = 3 };
@@ -148,8 +148,8 @@ bool stream_freeze(JournalGroup *group, GroupFreeze *freeze) {
     return stream_build_begin((Stream *)group, freeze, &saver);
 }
 
-static Status load(Stream *stream, Slice state, bool is_of_fill) {
-    StateHead head = {.is_of_fill = is_of_fill};
+static Status load(Stream *stream, Slice state, bool is_of_snapshot) {
+    StateHead head = {.is_of_snapshot = is_of_snapshot};
     Slice consumers;
 
     Status status = stream_state_load_head(stream, &state, &head);

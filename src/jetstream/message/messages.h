@@ -15,7 +15,7 @@ enum {
     PROPOSED_FIRED, /* pointer: sequence of the schedule */
     PROPOSED_BLOB,
     PROPOSED_MOVED,
-    PROPOSED_FILL,
+    PROPOSED_SNAPSHOT,
     PROPOSED_REPAIR,
     PROPOSED_TXN, /* pointer: ApiCall */
     PROPOSED_JUMP,

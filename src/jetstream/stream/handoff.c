@@ -12,8 +12,8 @@
 #include "jetstream/stream/publish_queue.h"
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/stream_subscriptions.h"
-#include "journal/raft/fill.h"
 #include "journal/raft/replica.h"
+#include "journal/raft/snapshot.h"
 
 enum {
     /* Both sides look at their state so often, and the leader repeats its last notice. */

@@ -1,5 +1,5 @@
 # Decides and applies what is written: publishes, limits, expiry, batches, counters, schedules. Has
-# the stream's part of checkpoints, and of the fills and repairs of replicas. May include blob/ and
+# the stream's part of checkpoints, and of the snapshot transfers and repairs of replicas. May include blob/ and
 # what is below it.
 # replica/: Snapshots and repairs of a replica's messages.
 # batch/: Atomic and fast batches, and transactions in a cluster.
@@ -92,8 +92,8 @@ jetstream_sources += files(
   'purge/purge_memo.c',
   'purge/purge_walk.c',
   'purge/split_purge.c',
-  'replica/stream_fill_read.c',
-  'replica/stream_fill_write.c',
+  'replica/stream_snapshot_read.c',
+  'replica/stream_snapshot_write.c',
   'replica/stream_repair.c',
   'replica/stream_repair_answer.c',
   'replica/stream_repair_find.c',

@@ -73,13 +73,13 @@ void stream_state_add_layout(Buf *state, const IndexStack *stack);
 IndexFileList stream_state_index_files(Slice state);
 
 /* stream_state.c: all but the consumers and what features keep. Without a form only the number of
- * messages is saved: a fill brings them. */
+ * messages is saved: a snapshot brings them. */
 void stream_state_save(Stream *stream, const MessagesForm *form, Buf *out);
 typedef struct StateHead {
     uint64_t version;
     StreamConfig *config; /* owned */
     Slice last_msg_id, layout;
-    bool is_of_fill;
+    bool is_of_snapshot;
 } StateHead;
 MUST_CHECK Status stream_state_load_head(Stream *stream, Slice *from, StateHead *out_head);
 /* With the config in place. */

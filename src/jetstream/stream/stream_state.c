@@ -157,7 +157,7 @@ static Status load_messages(Stream *stream, const StateHead *head, Slice *from) 
                         : stream_load_base(stream, version >= 5, head->layout, from);
 }
 
-/* Whether the messages that a fill has left are those of the state. */
+/* Whether the messages that a snapshot has left are those of the state. */
 static Status check_messages(const Stream *stream, Slice *from) {
     const StreamState *state = &stream->state;
     uint64_t count;
@@ -170,7 +170,7 @@ static Status check_messages(const Stream *stream, Slice *from) {
 Status stream_state_load_messages(Stream *stream, const StateHead *head, Slice *from) {
     StreamParts *parts = stream->parts;
     Status status =
-        head->is_of_fill ? check_messages(stream, from) : load_messages(stream, head, from);
+        head->is_of_snapshot ? check_messages(stream, from) : load_messages(stream, head, from);
     if (status == OK)
         status = dup_window_load(&parts->duplicates, from);
     if (status)

@@ -121,7 +121,7 @@ static void transfer_init(Transfer *transfer, TakeoverStream *taken, Worker *fir
     const uint32_t group = catalog_group_of(catalog, taken->dir->account, taken->dir->name);
     Stream *stream = map64_get(&jetstream_home_of(first, group)->jetstream->streams, group);
 
-    if (!stream || stream->group.fill_index) {
+    if (!stream || stream->group.snapshot_index) {
         buf_append(&taken->refusal, stream ? LIT("its replica was not complete yet")
                                            : LIT("the backup has no replica of it"));
         return;

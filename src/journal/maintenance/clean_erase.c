@@ -38,7 +38,7 @@ void journal_erase(JournalGroup *group, LogPosition place, LogTrace what) {
     Journal *journal = group->home->journal;
     log_erase(journal->store->log, place, what);
     if (group->replica)
-        log_note_eraser(journal->store->log, group->id, group->ops->fill->position(group));
+        log_note_eraser(journal->store->log, group->id, group->ops->snapshot->position(group));
     journal->wants_nudge = true;
 }
 

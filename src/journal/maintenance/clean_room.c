@@ -136,7 +136,8 @@ static void begin_reclaiming(Cleaner *cleaner, const Look *seen, bool is_low) {
  * and they pin their segments. It gives way before publishes are refused, and before rounds that
  * free nothing use up the reserve. */
 static bool end_snapshots(Cleaner *cleaner) {
-    if (cleaner->reclaim.has_ended_snapshots || !atomic_count_get(&cleaner->store->fill_readers))
+    if (cleaner->reclaim.has_ended_snapshots ||
+        !atomic_count_get(&cleaner->store->snapshot_readers))
         return false;
     cleaner->reclaim.has_ended_snapshots = true;
     cleaner->reclaim.checkpoints = CLEAN_CHECKPOINTS;

@@ -16,6 +16,7 @@ bool journal_store_is_erasing(const JournalStore *store);
  * leaves its head, so that the backup has all segments that the pending erasures will give up. */
 bool journal_prepare_backup(JournalStore *store);
 
-/* On a follower in a fill: erases the entries that the snapshot replaces before they were applied.
+/* On a follower in a snapshot transfer: erases the entries that the snapshot replaces before they
+ * were applied.
  */
 void journal_erase_unapplied(JournalGroup *group);

@@ -228,9 +228,9 @@ MUST_CHECK Status consensus_change(Consensus *consensus, EntryKind kind, uint64_
  * ERR_CLOSED: it does not lead. */
 MUST_CHECK Status consensus_transfer(Consensus *consensus, uint64_t to);
 
-/* Leader: reports the end of the fill that its CONSENSUS_SNAPSHOT began. The follower gets nothing
- * until then, so the host must call this, after a time-out at the latest. */
-MUST_CHECK Status consensus_filled(Consensus *consensus, uint64_t replica, bool is_whole);
+/* Leader: reports the end of the snapshot transfer that its CONSENSUS_SNAPSHOT began. The follower
+ * gets nothing until then, so the host must call this, after a time-out at the latest. */
+MUST_CHECK Status consensus_report_snapshot(Consensus *consensus, uint64_t replica, bool is_whole);
 
 /* The host has dropped messages to that replica: the engine probes it before it sends more. */
 MUST_CHECK Status consensus_unreachable(Consensus *consensus, uint64_t replica);
@@ -268,7 +268,7 @@ typedef struct ConsensusProgress {
     uint64_t durable; /* index up to which it has everything */
     bool is_learner;
     bool is_active;     /* it has answered lately */
-    bool needs_a_state; /* is being filled */
+    bool needs_a_state; /* it waits for a snapshot */
 } ConsensusProgress;
 /* Leader: of all members, itself included, at most max; returns how many there are. Else 0. */
 size_t consensus_progress(const Consensus *consensus, ConsensusProgress *out_list, size_t max);

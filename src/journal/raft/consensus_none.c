@@ -62,7 +62,7 @@ Status consensus_transfer(Consensus *consensus, uint64_t to) {
     return ERR_UNSUPPORTED;
 }
 
-Status consensus_filled(Consensus *consensus, uint64_t replica, bool is_whole) {
+Status consensus_report_snapshot(Consensus *consensus, uint64_t replica, bool is_whole) {
     (void)consensus, (void)replica, (void)is_whole;
     return ERR_UNSUPPORTED;
 }

@@ -26,7 +26,7 @@ Replica *replica_new(Journal *journal, JournalGroup *group, const ReplicaNote *s
     witness_count_restarting(journal->store->witness, 1);
     if (state->commit == NEVER_REACHED_DIVERGED)
         replica_set_state(replica, STATE_DIVERGED);
-    replica->fills.blind_voters = witness_blind_voters(journal->store->witness);
+    replica->snapshots.blind_voters = witness_blind_voters(journal->store->witness);
     for (size_t i = 0; i < state->member_count; i++) {
         bool is_learner;
         uint64_t member = replica_note_member(state, i, &is_learner);
@@ -44,10 +44,10 @@ Replica *replica_new(Journal *journal, JournalGroup *group, const ReplicaNote *s
     (void)map64_put(&journal->replicas_by_group, group->id, replica);
     group->replica = replica;
     group->index_last = group->index_applied = state->index;
-    if (state->index == 0 && group->ops->fill && !group->fill_index)
-        group->fill_index = 1; /* it joins: any snapshot will do */
-    if (group->fill_index)
-        fill_receiver_want(replica);
+    if (state->index == 0 && group->ops->snapshot && !group->snapshot_index)
+        group->snapshot_index = 1; /* it joins: any snapshot will do */
+    if (group->snapshot_index)
+        snapshot_receiver_want(replica);
     return replica;
 }
 
@@ -70,10 +70,10 @@ static void replica_free(Replica *replica) {
     vec_done(&replica->syncs);
     vec_done(&replica->contact.heard);
     vec_done(&replica->given);
-    vec_done(&replica->filling);
-    replica_drop_fill(replica);
-    replica_fill_cancel(replica);
-    vec_done(&replica->fills.digests);
+    vec_done(&replica->sent_snapshots);
+    replica_drop_snapshot(replica);
+    replica_snapshot_cancel(replica);
+    vec_done(&replica->snapshots.digests);
     vec_done(&replica->voids);
     vec_done(&replica->members);
     vec_done(&replica->changes);
@@ -102,7 +102,7 @@ void replica_leave(JournalGroup *group) {
     replica_end_late_notes(replica, ERR_CLOSED);
     replica_refuse_all(replica, ERR_CLOSED);
     task_cancel(&replica->step);
-    replica_fill_cancel(replica);
+    replica_snapshot_cancel(replica);
     for (Link *link; (link = list_pop_front(&replica->reads)) != NULL;)
         continue;
     if (!group->is_retired)
@@ -382,7 +382,7 @@ void replica_receive(Journal *journal, uint32_t group, const ConsensusMessage *m
 
 void replica_take_message(Replica *replica, const ConsensusMessage *message, Slice records) {
     if (message->to != replica->id || !replica_accepts(replica, message) ||
-        replica_fill_on_message(replica, message, records) || !ready_replica(replica->group))
+        replica_snapshot_on_message(replica, message, records) || !ready_replica(replica->group))
         return;
     replica_greet_back(replica, message);
     replica_note_contact(replica, message);
@@ -393,10 +393,10 @@ void replica_take_message(Replica *replica, const ConsensusMessage *message, Sli
     if (message->type == CONSENSUS_SNAPSHOT) {
         if (replica_is_contradicted(replica, message))
             replica_diverged(replica, MAJORITY_LACKS_ENTRIES);
-        else if ((records.len == 0 || replica_keep_fill(replica, records)) &&
+        else if ((records.len == 0 || replica_keep_snapshot(replica, records)) &&
                  replica_called(replica, consensus_receive(replica->engine, message)))
             replica_pump(replica); /* while the state is here */
-        replica_drop_fill(replica);
+        replica_drop_snapshot(replica);
         return;
     }
     ConsensusMessage whole = *message;

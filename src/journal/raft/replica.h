@@ -6,8 +6,8 @@
  * (ERR_LEAD_LOST), and so is what a leader had in flight when it lost the lead. A refused record
  * with index 0 was never written, so the caller may try it at another server.
  *
- * A replica gets a snapshot (fill.h) when it is damaged, or lacks entries that the leader's log no
- * longer has.
+ * A replica gets a snapshot (snapshot.h) when it is damaged, or lacks entries that the leader's log
+ * no longer has.
  *
  * All functions run on the group's home. */
 #pragma once
@@ -90,7 +90,7 @@ void journal_set_reluctant(JournalGroup *group, bool is_reluctant);
 /* All replicas of this worker stand for election as late as reluctant ones. Quiet ones stay so. */
 void journal_set_slow_disk(Journal *journal, bool is_slow);
 /* Has the disk show how fast it is (LogStats): the replica writes its term and vote again. It does
- * nothing while it has other writes under way, has no leader, or is being filled. */
+ * nothing while it has other writes under way, has no leader, or is receiving a snapshot. */
 void journal_probe_disk(JournalGroup *group);
 
 /* A linearizable read: it must see all that was acknowledged before it. */

@@ -179,14 +179,15 @@ static bool apply_next(Replica *replica, Held *held) {
         return false;
     replica->is_in_steps = false;
     replica->applied_term = record.term;
-    entry_chain_add(&replica->fills.chain, index, checksum);
+    entry_chain_add(&replica->snapshots.chain, index, checksum);
     take_ref(held, &replica->entries.at[index - replica->entries_from]);
     forget_applied(replica);
     if (replica->late_notes.len)
         replica_end_late_notes(replica, OK);
-    if (index == replica->fills.check.index && !replica->is_gone)
+    if (index == replica->snapshots.check.index && !replica->is_gone)
         replica_check_sequence(replica);
-    if ((index % DIGEST_ENTRIES == 0 || index == replica->fills.digest_index) && !replica->is_gone)
+    if ((index % DIGEST_ENTRIES == 0 || index == replica->snapshots.digest_index) &&
+        !replica->is_gone)
         replica_send_digest(replica);
     return true;
 }
@@ -202,10 +203,10 @@ bool replica_is_in_steps(const Replica *replica) {
 /* An entry that is applied in part is always finished. */
 static bool may_apply(const Replica *replica) {
     if (replica->group->is_retired)
-        return !replica->group->fill_index && !replica->unreadable;
+        return !replica->group->snapshot_index && !replica->unreadable;
     return replica->is_in_steps ||
            (!replica_is_damaged(replica) &&
-            (!replica->fills.receiver || !replica_is_being_filled(replica)));
+            (!replica->snapshots.receiver || !replica_is_receiving_snapshot(replica)));
 }
 
 /* Lets the group prefetch what the entries up to `to` will need, if they are in memory. When a

@@ -19,9 +19,9 @@ enum { DIGEST_VERSION = 1 };
 #define ALARM_INTERVAL_NS ((uint64_t)1 * NS_PER_S)
 
 static Digest *find(const Replica *replica, uint64_t member) {
-    for (size_t i = 0; i < replica->fills.digests.len; i++)
-        if (replica->fills.digests.at[i].replica == member)
-            return &replica->fills.digests.at[i];
+    for (size_t i = 0; i < replica->snapshots.digests.len; i++)
+        if (replica->snapshots.digests.at[i].replica == member)
+            return &replica->snapshots.digests.at[i];
     return NULL;
 }
 
@@ -42,17 +42,17 @@ static bool is_of_majority(const Replica *replica, const Digest *digest) {
             continue;
         voters++;
         votes += other && other->index == digest->index && !differ(other, digest) &&
-                 differ(other, &replica->fills.digest);
+                 differ(other, &replica->snapshots.digest);
     }
     return 2 * votes > voters;
 }
 
 static bool is_comparable(const Replica *replica) {
-    return !replica_is_damaged(replica) && !replica->fills.receiver;
+    return !replica_is_damaged(replica) && !replica->snapshots.receiver;
 }
 
 static void compare(Replica *replica, const Digest *other) {
-    const Digest *own = &replica->fills.digest;
+    const Digest *own = &replica->snapshots.digest;
     if (other->index != own->index || !differ(other, own) || !is_comparable(replica))
         return;
     replica_log(replica, LOG_ERROR, "replicas differ", "server=%.*s index=%llu",
@@ -64,10 +64,10 @@ static void compare(Replica *replica, const Digest *other) {
 
 static void send(Replica *replica, uint64_t to, bool wants_reply) {
     const ConsensusMessage message = {.to = to,
-                                      .index = replica->fills.digest.index,
-                                      .hint = replica->fills.digest.hash,
-                                      .index_term = replica->fills.digest.chain.first,
-                                      .request = replica->fills.digest.chain.hash,
+                                      .index = replica->snapshots.digest.index,
+                                      .hint = replica->snapshots.digest.hash,
+                                      .index_term = replica->snapshots.digest.chain.first,
+                                      .request = replica->snapshots.digest.chain.hash,
                                       .commit = DIGEST_VERSION,
                                       .is_forced = wants_reply};
     replica_send_aside(replica, MESSAGE_DIGEST, message, NULL);
@@ -75,22 +75,23 @@ static void send(Replica *replica, uint64_t to, bool wants_reply) {
 
 void replica_send_digest(Replica *replica) {
     const JournalGroup *group = replica->group;
-    ReplicaFills *fills = &replica->fills;
-    if (!group->ops->fill || !is_comparable(replica) || replica->is_in_steps || !replica->leader)
+    ReplicaSnapshots *snapshots = &replica->snapshots;
+    if (!group->ops->snapshot || !is_comparable(replica) || replica->is_in_steps ||
+        !replica->leader)
         return;
-    uint64_t hash = group->ops->fill->digest(group);
+    uint64_t hash = group->ops->snapshot->digest(group);
     if (hash == 0)
         return;
-    bool is_first = fills->digest.index == 0;
-    fills->digest = (Digest){replica->id, group->index_applied, hash};
-    if (fills->chain.last == group->index_applied)
-        fills->digest.chain = fills->chain;
+    bool is_first = snapshots->digest.index == 0;
+    snapshots->digest = (Digest){replica->id, group->index_applied, hash};
+    if (snapshots->chain.last == group->index_applied)
+        snapshots->digest.chain = snapshots->chain;
     send(replica, 0, is_first);
-    for (size_t i = fills->digests.len; i-- > 0;) /* a rescue has used their indexes again */
-        if (group->ops->accepts && !group->ops->accepts(group, fills->digests.at[i].replica))
-            vec_remove_ordered(&fills->digests, i);
-    for (size_t i = 0; i < fills->digests.len; i++)
-        compare(replica, &fills->digests.at[i]);
+    for (size_t i = snapshots->digests.len; i-- > 0;) /* a rescue has used their indexes again */
+        if (group->ops->accepts && !group->ops->accepts(group, snapshots->digests.at[i].replica))
+            vec_remove_ordered(&snapshots->digests, i);
+    for (size_t i = 0; i < snapshots->digests.len; i++)
+        compare(replica, &snapshots->digests.at[i]);
 }
 
 /* The checkpoint may have a part of the next entry (JournalGroup.is_resumable). */
@@ -100,8 +101,8 @@ static bool may_be_between_entries(const Replica *replica) {
 }
 
 static bool has_sequence(const Replica *replica) {
-    return replica->group->ops->fill && is_comparable(replica) && !replica->is_in_steps &&
-           !replica->group->fill_index && !may_be_between_entries(replica);
+    return replica->group->ops->snapshot && is_comparable(replica) && !replica->is_in_steps &&
+           !replica->group->snapshot_index && !may_be_between_entries(replica);
 }
 
 void replica_add_sequence(const Replica *replica, ConsensusMessage *append) {
@@ -109,11 +110,11 @@ void replica_add_sequence(const Replica *replica, ConsensusMessage *append) {
     if (!has_sequence(replica))
         return;
     append->hint = group->index_applied;
-    append->request = group->ops->fill->position(group);
+    append->request = group->ops->snapshot->position(group);
 }
 
 void replica_on_sequence(Replica *replica, const ConsensusMessage *append) {
-    SequenceCheck *check = &replica->fills.check;
+    SequenceCheck *check = &replica->snapshots.check;
     const uint64_t applied = replica->group->index_applied;
 
     if (!append->hint || (check->index > applied && check->term == replica->term))
@@ -125,17 +126,17 @@ void replica_on_sequence(Replica *replica, const ConsensusMessage *append) {
 
 static bool is_alarm_due(Replica *replica) {
     const uint64_t now_ns = replica->group->home->now_ns;
-    if (now_ns < replica->fills.next_alarm_ns)
+    if (now_ns < replica->snapshots.next_alarm_ns)
         return false;
-    replica->fills.next_alarm_ns = now_ns + ALARM_INTERVAL_NS;
+    replica->snapshots.next_alarm_ns = now_ns + ALARM_INTERVAL_NS;
     return true;
 }
 
 void replica_check_sequence(Replica *replica) {
-    const SequenceCheck *check = &replica->fills.check;
+    const SequenceCheck *check = &replica->snapshots.check;
     if (check->term != replica->term || !replica->leader || !has_sequence(replica))
         return;
-    const uint64_t seq = replica->group->ops->fill->position(replica->group);
+    const uint64_t seq = replica->group->ops->snapshot->position(replica->group);
     if (seq == check->seq || !is_alarm_due(replica))
         return;
     replica_log(replica, LOG_ERROR, "replicas differ",
@@ -150,16 +151,16 @@ void replica_check_sequence(Replica *replica) {
 /* No replica has applied the next entry yet. */
 static void on_alarm(Replica *replica, const ConsensusMessage *alarm) {
     if (alarm->from == replica->leader) {
-        replica->fills.digest_index = alarm->hint;
+        replica->snapshots.digest_index = alarm->hint;
     } else if (replica->is_leading && is_alarm_due(replica)) {
-        const uint64_t index = replica->fills.digest_index = replica->group->index_last + 1;
+        const uint64_t index = replica->snapshots.digest_index = replica->group->index_last + 1;
         replica_send_aside(replica, MESSAGE_DIGEST,
                            (ConsensusMessage){.is_rejected = true, .hint = index}, NULL);
     }
 }
 
 void replica_on_digest(Replica *replica, const ConsensusMessage *message) {
-    ReplicaFills *fills = &replica->fills;
+    ReplicaSnapshots *snapshots = &replica->snapshots;
     const Digest digest = {message->from,
                            message->index,
                            message->hint,
@@ -169,15 +170,15 @@ void replica_on_digest(Replica *replica, const ConsensusMessage *message) {
         on_alarm(replica, message);
     if (message->commit != DIGEST_VERSION || message->index == 0)
         return;
-    if (!known && fills->digests.len == REPLICA_MEMBERS_MAX) /* most have left the group */
-        vec_clear(&fills->digests);
+    if (!known && snapshots->digests.len == REPLICA_MEMBERS_MAX) /* most have left the group */
+        vec_clear(&snapshots->digests);
     if (known) {
         *known = digest;
     } else {
-        vec_reserve_from(&fills->digests, 1, REPLICA_PEERS_USUAL);
-        vec_push(&fills->digests, digest);
+        vec_reserve_from(&snapshots->digests, 1, REPLICA_PEERS_USUAL);
+        vec_push(&snapshots->digests, digest);
     }
-    if (message->is_forced && fills->digest.index && is_comparable(replica))
+    if (message->is_forced && snapshots->digest.index && is_comparable(replica))
         send(replica, message->from, false);
     compare(replica, &digest);
 }

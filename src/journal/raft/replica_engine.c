@@ -49,8 +49,8 @@ void replica_look(Replica *replica) {
 static void await_repair(Replica *replica, const char *why) {
     if (replica->quiet.is_queued)
         replica_wake(replica);
-    replica_fill_cancel(replica);
-    fill_receiver_want(replica);
+    replica_snapshot_cancel(replica);
+    snapshot_receiver_want(replica);
     if (replica->group->id == 0)
         witness_set_catalog_damaged(replica->journal->store->witness, true);
     replica_log(replica, replica_damage_level(replica, LOG_ERROR),
@@ -205,7 +205,7 @@ static void on_commit(void *cookie, uint64_t index) {
         replica_last_change(replica) > replica->committed && replica_last_change(replica) <= index;
     replica->committed = index;
     if (index >= replica->recovered)
-        replica->fills.blind_voters = witness_blind_voters(replica->journal->store->witness);
+        replica->snapshots.blind_voters = witness_blind_voters(replica->journal->store->witness);
     if (replica->notes_commits || replica_shown_on_commit(replica, changes_members))
         replica_write_commit(replica, index);
 }
@@ -266,12 +266,12 @@ Status replica_open(Replica *replica) {
 
 /* It precedes any other record of the replica. */
 void replica_note_creation(Replica *replica) {
-    if (replica->is_filled) {
-        (void)buf_reserve(&replica->fill, 1); /* an empty state is one too */
-        replica->group->ops->give(replica->group, &replica->fill);
+    if (replica->stands_on_snapshot) {
+        (void)buf_reserve(&replica->snapshot, 1); /* an empty state is one too */
+        replica->group->ops->give(replica->group, &replica->snapshot);
     }
-    replica_write_state(replica, replica->durable, buf_slice(&replica->fill));
-    replica_drop_fill(replica);
+    replica_write_state(replica, replica->durable, buf_slice(&replica->snapshot));
+    replica_drop_snapshot(replica);
 }
 
 /* False: not now. */
@@ -285,7 +285,7 @@ static bool is_open(Replica *replica) {
     replica->is_forced = false;
     if (!replica->is_noted && replica->written == replica->returned)
         replica_note_creation(replica);
-    if (replica->is_filled) /* the engine answers at once for all that it is opened with */
+    if (replica->stands_on_snapshot) /* the engine answers at once for all that it is opened with */
         return false;
     Status status = replica_open(replica);
     if (status == ERR_CORRUPT)
@@ -438,7 +438,7 @@ static void tick(Replica *replica) {
     const Log *log = replica->journal->store->log;
     replica_forget(replica, log_floor(log));
     /* A snapshot transfer can fill the rest of a small volume before let_old_go looks again. */
-    if (replica_is_being_filled(replica) && log_room(log) < log_bytes_used(log))
+    if (replica_is_receiving_snapshot(replica) && log_room(log) < log_bytes_used(log))
         replica_consider_reappend(replica);
     if (replica->reappend_next)
         replica_continue_reappend(replica);
@@ -447,8 +447,8 @@ static void tick(Replica *replica) {
     replica_shown_consider_note(replica);
     if (!list_is_empty(&replica->reads) && ++replica->read_ticks >= REPLICA_READ_TICKS)
         replica->has_new_reads = true;
-    for (uint64_t to; can_go_on(replica) && (to = replica_next_filled(replica)) != 0;)
-        (void)replica_called(replica, consensus_filled(replica->engine, to, true));
+    for (uint64_t to; can_go_on(replica) && (to = replica_next_snapshot_to_report(replica)) != 0;)
+        (void)replica_called(replica, consensus_report_snapshot(replica->engine, to, true));
     if (!can_go_on(replica))
         return;
     if (replica->stand_ticks && --replica->stand_ticks == 0 && !replica->leader)
@@ -514,7 +514,7 @@ static void run_engine(Replica *replica) {
 }
 
 static JournalRead *next_ready_read(const Replica *replica) {
-    if (replica->is_gone || replica->group->fill_index)
+    if (replica->is_gone || replica->group->snapshot_index)
         return NULL;
     LIST_FOR_EACH(link, &replica->reads) {
         JournalRead *read = CONTAINER_OF(link, JournalRead, link);
@@ -546,14 +546,14 @@ uint64_t replicas_run(Journal *journal) {
             replica_check_catch_up(replica);
             answer_reads(replica);
         }
-        replica_fill_wake(replica);
+        replica_snapshot_wake(replica);
     }
     journal_check_pauses(journal); /* a paused replica drains here, not when the log answers */
     return applied;
 }
 
 void replicas_end_turn(Journal *journal) {
-    fills_end_turn(journal);
+    journal_snapshots_end_turn(journal);
     replicas_send(journal);
     bulk_end_turn(journal);
     replicas_plan_tick(journal);

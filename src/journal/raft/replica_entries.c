@@ -285,7 +285,7 @@ static void on_own_note(Replica *replica, const Record *record) {
     if (note.kind != REPLICA_NOTE_STATE || note.index != replica->state_index)
         return;
     replica->is_noted = true;
-    replica->is_filled = false;
+    replica->stands_on_snapshot = false;
     for (; replica->states_pending > 0; replica->states_pending--)
         replica_tail_noted(&replica->tail);
 }
@@ -301,7 +301,7 @@ static void on_group_note(Replica *replica, const Record *record, LogPosition pl
     }
     group->in_flight--;
     group->ops->apply(group, record, place, owner, context);
-    replica_fill_wake(replica);
+    replica_snapshot_wake(replica);
 }
 
 static void end_late_note(JournalGroup *group, LateNote *note, Status why) {

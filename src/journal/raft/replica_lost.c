@@ -36,7 +36,8 @@ static LostEntry *list_placeholder(Replica *replica, LogPosition place, size_t b
 
 static bool may_list(const Replica *replica) {
     const JournalGroup *group = replica->group;
-    return group->id != 0 && group->ops->lost && !group->fill_index && !replica->tail.contradicted;
+    return group->id != 0 && group->ops->lost && !group->snapshot_index &&
+           !replica->tail.contradicted;
 }
 
 void replica_list_damaged(Replica *replica, const Record *record, LogPosition place) {

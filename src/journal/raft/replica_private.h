@@ -38,7 +38,7 @@
  * replica_shown.c    what a learner may have shown to readers before a restart
  * replica_status.c   what monitoring sees of it
  * replica_state.c    a state that replaces its entries
- * replica_fill.h     large snapshots, and healing
+ * replica_snapshot.h     large snapshots, and healing
  * replica_renew.c    one that is stopped, replaced, or goes on without a quorum
  * replica_restart.c  its states, and its votes after a restart
  * replica_log.c      its lines in the server's log
@@ -121,10 +121,10 @@ typedef struct ReplicaFacts {
 
 typedef struct ReplicaFetch ReplicaFetch;
 
-typedef struct Filling { /* a snapshot was sent */
+typedef struct SentSnapshot { /* a snapshot was sent */
     uint64_t to;
     unsigned ticks; /* until the engine goes on with it */
-} Filling;
+} SentSnapshot;
 
 /* A note of the group that came while an entry was applied in steps. */
 typedef struct LateNote {
@@ -247,11 +247,11 @@ typedef struct Replica {
     PreVotes prevotes;
 
     /* replica_state.c */
-    Buf fill;                /* a snapshot that was received; ptr NULL: none */
-    bool is_filled;          /* The state that it stands on may not be durable yet. */
+    Buf snapshot;            /* a snapshot that was received; ptr NULL: none */
+    bool stands_on_snapshot; /* The state that it stands on may not be durable yet. */
     unsigned states_pending; /* snapshots that have replaced the tail and are not durable */
     uint64_t state_index;    /* of the last one that was written: older notes do not stand for it */
-    VEC(Filling) filling;
+    VEC(SentSnapshot) sent_snapshots;
 
     /* replica_send.c */
     ReplicaFetch *send_fetch;
@@ -294,7 +294,7 @@ typedef struct Replica {
     uint64_t first_lost; /* At a start, no entry before this one is lost; 0: none is. */
 
     /* Each of these has a file of its own. */
-    ReplicaFills fills;                /* replica_fill.h */
+    ReplicaSnapshots snapshots;        /* replica_snapshot.h */
     ReplicaContact contact;            /* replica_status.c */
     ReplicaQuiet quiet;                /* replica_quiet.h */
     ReplicaSlowDisk slow_disk;         /* replica_slow_disk.c */
@@ -325,7 +325,7 @@ Replica *replica_new(Journal *journal, JournalGroup *group, const ReplicaNote *s
 void replicas_free(List *list);
 /* Puts it on the list of replicas that run in this turn's submit step. */
 void replica_schedule(Replica *replica);
-/* It contradicts itself: it takes part in nothing until a fill has healed it. why: static. */
+/* It contradicts itself: it takes part in nothing until a snapshot has healed it. why: static. */
 void replica_damage(Replica *replica, const char *why);
 /* This works like replica_damage when the replica may have forgotten a vote or an acknowledged
  * entry. Checkpoints keep that. */
@@ -485,8 +485,8 @@ uint64_t replica_sendable(Replica *replica, uint64_t first, uint64_t last);
  * replica is damaged, or the next reply to a heartbeat tries again. */
 bool replica_end_fetch(Replica *replica);
 void replica_send(Replica *replica, const ConsensusMessage *message);
-/* A message that is not the engine's (replica_fill.h); message.to 0: to all other members. Keeps a
- * reference to record, which may be NULL. */
+/* A message that is not the engine's (replica_snapshot.h); message.to 0: to all other members.
+ * Keeps a reference to record, which may be NULL. */
 void replica_send_aside(Replica *replica, int type, ConsensusMessage message, Shared *record);
 /* draft as a record of the group. The caller unrefs. */
 Shared *replica_encode(const Replica *replica, const Record *draft);
@@ -506,18 +506,18 @@ void replica_shown_recover(Replica *replica);
 
 /* replica_state.c */
 bool replica_can_give(const Replica *replica);
-/* The group's state as one record; NULL: it needs a fill (replica_fill.h). */
-Shared *replica_make_fill(Replica *replica);
-/* A snapshot was sent to that replica. replica_next_filled, called each tick until it returns 0,
- * names those that should have theirs by now. */
-void replica_note_filling(Replica *replica, uint64_t to);
-uint64_t replica_next_filled(Replica *replica);
+/* The group's state as one record; NULL: it needs a snapshot (replica_snapshot.h). */
+Shared *replica_make_snapshot(Replica *replica);
+/* A snapshot was sent to that replica. replica_next_snapshot_to_report, called each tick until it
+ * returns 0, names those that should have theirs by now. */
+void replica_note_sent_snapshot(Replica *replica, uint64_t to);
+uint64_t replica_next_snapshot_to_report(Replica *replica);
 /* Keeps a snapshot that came, or a part of one. False: it is not understood, or must wait. */
-bool replica_keep_fill(Replica *replica, Slice raw);
-void replica_drop_fill(Replica *replica);
+bool replica_keep_snapshot(Replica *replica, Slice raw);
+void replica_drop_snapshot(Replica *replica);
 /* Replaces the group's state with bytes, as GroupOps.take. The caller resets the tail. */
 Status replica_take_state(Replica *replica, const ConsensusState *state, Slice bytes);
-/* This replaces the group's state with the snapshot of replica_keep_fill, and writes it to the
+/* This replaces the group's state with the snapshot of replica_keep_snapshot, and writes it to the
  * log. */
 void replica_install(Replica *replica, const ConsensusState *state);
 /* Writes the snapshot (unless bytes.ptr is NULL), then the note that says where entries begin. */
@@ -527,7 +527,7 @@ bool replica_has_entry(const Replica *replica, uint64_t index, uint64_t term);
 
 /* Whether the replica handles this record; else it is a note of the group. */
 static inline bool replica_owns(const Record *record) {
-    return record->term || record->type == RECORD_REPLICA || record->type == RECORD_FILL;
+    return record->term || record->type == RECORD_REPLICA || record->type == RECORD_SNAPSHOT;
 }
 
 /* replica_status.c */
@@ -609,6 +609,7 @@ Status replicas_load(JournalStore *store, const JournalRecovery *recovery, Slice
 LogPosition replica_floor(Replica *replica, uint64_t index);
 /* Recovery has read everything. has_damage: some acknowledged bytes were unreadable. */
 void replicas_check(Journal *journal, bool has_damage);
-/* replica_forgot, for one on the state that recovery has left. No fill builds on a guessed state.
+/* replica_forgot, for one on the state that recovery has left. No snapshot builds on a guessed
+ * state.
  */
 void replica_begin_damaged(Replica *replica, const char *why);

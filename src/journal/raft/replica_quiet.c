@@ -24,12 +24,12 @@ enum {
 
 void replica_quiet_init(Replica *replica) {
     list_push_back(&replica->journal->ticks.awake, &replica->quiet.awake);
-    list_push_back(&replica->journal->fills.patrolled, &replica->fills.patrolled);
+    list_push_back(&replica->journal->snapshots.patrolled, &replica->snapshots.patrolled);
 }
 
 void replica_quiet_done(Replica *replica) {
     list_remove(&replica->quiet.awake);
-    list_remove(&replica->fills.patrolled);
+    list_remove(&replica->snapshots.patrolled);
     vec_done(&replica->quiet.agreed);
 }
 
@@ -114,7 +114,8 @@ static bool is_idle(const Replica *replica) {
            replica->leader && (!replica->is_leading || replica_takes(replica)) &&
            replica->group->index_applied == replica_tail_last(&replica->tail) &&
            replica->written == replica->returned && list_is_empty(&replica->reads) &&
-           replica->filling.len == 0 && !replica->fills.receiver && has_epochs(replica->journal);
+           replica->sent_snapshots.len == 0 && !replica->snapshots.receiver &&
+           has_epochs(replica->journal);
 }
 
 /* The catalog is never quiet: its heartbeats show a worker that hangs while its server pulses. */
@@ -140,8 +141,8 @@ void replica_wake(Replica *replica) {
     quiet->is_quiet = quiet->is_queued = false;
     list_remove(&quiet->awake);
     list_push_back(&replica->journal->ticks.awake, &quiet->awake);
-    list_remove(&replica->fills.patrolled);
-    list_push_back(&replica->journal->fills.patrolled, &replica->fills.patrolled);
+    list_remove(&replica->snapshots.patrolled);
+    list_push_back(&replica->journal->snapshots.patrolled, &replica->snapshots.patrolled);
     replica_forget(replica, log_floor(replica->journal->store->log)); /* as its ticks would have */
 }
 

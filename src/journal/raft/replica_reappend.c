@@ -42,7 +42,7 @@ static bool holds_too_much(const Replica *replica, uint64_t held) {
 void replica_consider_reappend(Replica *replica) {
     const JournalStore *store = replica->journal->store;
     uint64_t applied = replica->group->index_applied;
-    bool is_applying = replica->committed > applied && !replica_is_being_filled(replica);
+    bool is_applying = replica->committed > applied && !replica_is_receiving_snapshot(replica);
     if (replica->reappend_next || is_applying || !is_durable(replica))
         return;
     LogPosition floor = replica_floor(replica, applied);

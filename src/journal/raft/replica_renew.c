@@ -11,7 +11,7 @@ ReplicaDamage journal_damage(const JournalGroup *group) {
         return REPLICA_WHOLE;
     if (replica->state == STATE_DIVERGED)
         return REPLICA_DIVERGED;
-    if (replica->fills.is_worthless)
+    if (replica->snapshots.is_worthless)
         return REPLICA_DATA_DAMAGED;
     return replica->state == STATE_STOPPED ? REPLICA_WHOLE : REPLICA_LOG_DAMAGED;
 }
@@ -32,14 +32,15 @@ void journal_mark_diverged(JournalGroup *group, const char *why) {
 }
 
 bool replica_doubts_leader(const Replica *replica) {
-    return replica->fills.blind_voters != witness_blind_voters(replica->journal->store->witness);
+    return replica->snapshots.blind_voters !=
+           witness_blind_voters(replica->journal->store->witness);
 }
 
 /* Terms never fall along a log: no entry up to the commit has a later term than the commit. A
  * replica need not know that its last entries are committed, least of all after a restart. */
 bool replica_is_contradicted(const Replica *replica, const ConsensusMessage *message) {
     if ((message->type != CONSENSUS_APPEND && message->type != CONSENSUS_SNAPSHOT) ||
-        message->term < replica->noted.term || !replica->group->ops->fill)
+        message->term < replica->noted.term || !replica->group->ops->snapshot)
         return false;
     uint64_t last = replica_tail_last(&replica->tail);
     uint64_t commit = replica_doubts_leader(replica) ? last : replica->committed;
@@ -77,7 +78,7 @@ void replica_stop(Replica *replica) {
     if (!replica_is_stopped(replica))
         replica_set_state(replica, replica_is_incomplete(replica) ? STATE_STOPPED_INCOMPLETE
                                                                   : STATE_STOPPED);
-    replica_fill_cancel(replica);
+    replica_snapshot_cancel(replica);
     replica_look(replica);
 }
 
@@ -86,7 +87,7 @@ bool journal_is_stopped(const JournalGroup *group) {
 }
 
 LastEntry journal_last_entry(const JournalGroup *group) {
-    if (!group->replica || group->fill_index)
+    if (!group->replica || group->snapshot_index)
         return (LastEntry){0};
     uint64_t index = replica_tail_last(&group->replica->tail);
     return (LastEntry){replica_tail_term(&group->replica->tail, index), index};
@@ -205,14 +206,14 @@ Status journal_force_members(JournalGroup *group, const ForcedMembers *forced) {
         return ERR_NOT_FOUND;
     if (replica->written != replica->returned || replica->has_failed)
         return ERR_BUSY;
-    replica_fill_cancel(replica);
+    replica_snapshot_cancel(replica);
     consensus_close(replica->engine);
     replica->engine = NULL;
     replica_look(replica);
     replica_forget_messages(replica, false);
     vec_clear(&replica->syncs);
     replica->proposed = 0;
-    replica->fills.is_worthless = false;
+    replica->snapshots.is_worthless = false;
     replica->is_forced = true;
     replica->stand_ticks = REPLICA_STAND_TICKS;
     replica_set_state(replica, STATE_NORMAL);

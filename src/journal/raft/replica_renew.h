@@ -3,8 +3,8 @@
  */
 #pragma once
 
-#include "journal/raft/fill.h"
 #include "journal/raft/replica.h"
+#include "journal/raft/snapshot.h"
 
 /* The replica takes part in nothing until the server starts again: journal_is_damaged says so too,
  * but it does not heal. why: static, for the log. */
@@ -28,7 +28,7 @@ void journal_each_damaged(Journal *journal, void (*visit)(void *cookie, uint32_t
                           void *cookie);
 
 /* The last entry of a replica's log. The replica with the later one has more of what was
- * acknowledged. 0 while the replica is partly filled. */
+ * acknowledged. 0 while the replica has a part of a snapshot. */
 typedef struct LastEntry {
     uint64_t term, index;
 } LastEntry;

@@ -129,7 +129,7 @@ static void skip_log_if_stuck(Replica *replica, const ConsensusMessage *append, 
         replica->journal->home->now_ns - replica->full_since_ns >= STUCK_AFTER_NS &&
         memory_lets_follow_without(&budget, room.need, expired) &&
         offer.index > replica_tail_last(&replica->tail) && offer.index <= append->commit)
-        fill_receiver_on_offer(replica, &offer);
+        snapshot_receiver_on_offer(replica, &offer);
 }
 
 bool replica_lacks_room(Replica *replica, const ConsensusMessage *append, size_t bytes) {

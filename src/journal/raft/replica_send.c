@@ -10,7 +10,7 @@ enum { LATE_SEND_BYTES = 64 * 1024 };
 typedef struct Outgoing {
     Replica *replica; /* NULL: it left */
     ConsensusMessage message;
-    Shared *fill;       /* a record that is no entry; may be NULL */
+    Shared *snapshot;   /* a record that is no entry; may be NULL */
     MemberList members; /* of message */
     bool is_question;   /* a heartbeat that only asks for a read index */
 } Outgoing;
@@ -89,10 +89,10 @@ void replica_send(Replica *replica, const ConsensusMessage *message) {
     if (!replica_quiet_on_send(replica, &out.message))
         return;
     if (message->type == CONSENSUS_SNAPSHOT) {
-        replica_note_filling(replica, message->to);
+        replica_note_sent_snapshot(replica, message->to);
         if (message->index != replica->group->index_applied)
             return;
-        out.fill = replica_make_fill(replica); /* without one it is an offer */
+        out.snapshot = replica_make_snapshot(replica); /* without one it is an offer */
     }
     post(out);
 }
@@ -110,7 +110,7 @@ void replica_send_aside(Replica *replica, int type, ConsensusMessage message, Sh
         if (message.to != replica->id)
             post((Outgoing){.replica = replica,
                             .message = message,
-                            .fill = record ? shared_ref(record) : NULL});
+                            .snapshot = record ? shared_ref(record) : NULL});
     }
 }
 
@@ -123,7 +123,7 @@ Shared *replica_encode(const Replica *replica, const Record *draft) {
 }
 
 static void out_done(Outgoing *out) {
-    shared_unref(out->fill);
+    shared_unref(out->snapshot);
     vec_done(&out->members);
 }
 
@@ -166,9 +166,9 @@ static bool add_entry(struct Outbox *outbox, const Replica *replica, uint64_t in
 static bool gather(struct Outbox *outbox, Outgoing *out) {
     const Replica *replica = out->replica;
     const ConsensusMessage *message = &out->message;
-    if (out->fill) {
-        Slice raw = slice_from(shared_bytes(out->fill), shared_len(out->fill));
-        add_span(outbox, raw, out->fill);
+    if (out->snapshot) {
+        Slice raw = slice_from(shared_bytes(out->snapshot), shared_len(out->snapshot));
+        add_span(outbox, raw, out->snapshot);
     }
     out->message.members = (ConsensusMembers){out->members.at, out->members.len};
     if (message->count == 0)
@@ -187,25 +187,25 @@ static bool gather(struct Outbox *outbox, Outgoing *out) {
 static void send_witness(Journal *journal, const Outgoing *out, bool is_urgent) {
     uint32_t server = (uint32_t)(out->message.to >> 32);
     bool is_told = false;
-    for (size_t i = 0; i < journal->fills.witnessed.len; i++)
-        is_told |= journal->fills.witnessed.at[i] == server;
+    for (size_t i = 0; i < journal->snapshots.witnessed.len; i++)
+        is_told |= journal->snapshots.witnessed.at[i] == server;
     if (!server || (is_told && (out->message.type < CONSENSUS_PREVOTE ||
                                 out->message.type > CONSENSUS_VOTE_REPLY)))
         return;
     if (!is_told && is_urgent)
-        vec_push(&journal->fills.witnessed, server);
+        vec_push(&journal->snapshots.witnessed, server);
     const ConsensusMessage message = witness_message(out->replica, out->message.to);
     journal->wire->send(journal->wire->cookie, out->replica->group->id, &message, NULL, 0,
                         is_urgent);
 }
 
-/* A fill's messages keep their order with its chunks. An append calls the engine: if that fails,
- * the replica may leave, and the outbox may move. */
+/* A snapshot transfer's messages keep their order with its chunks. An append calls the engine: if
+ * that fails, the replica may leave, and the outbox may move. */
 static bool is_bulk(struct Outbox *outbox, size_t at) {
     Outgoing *out = &outbox->messages.at[at];
     if (out->message.type == CONSENSUS_APPEND)
         return replica_pace_append(out->replica, &out->message);
-    return (int)out->message.type == MESSAGE_FILL_CHUNK &&
+    return (int)out->message.type == MESSAGE_SNAPSHOT_CHUNK &&
            replica_has_bulk_lane(out->replica, out->message.to, true);
 }
 

@@ -21,7 +21,7 @@ static bool has_note(const Replica *replica) {
 static bool can_note(const Replica *replica) {
     return replica->engine && !replica->has_failed && !replica->reappend_next &&
            !replica->group->is_retired && !replica_is_damaged(replica) &&
-           !replica_is_installing(replica) && !replica_is_being_filled(replica) &&
+           !replica_is_installing(replica) && !replica_is_receiving_snapshot(replica) &&
            !log_is_failed(replica->journal->store->log) && !journal_is_reapplying(replica->group);
 }
 

@@ -19,7 +19,7 @@ void journal_probe_disk(JournalGroup *group) {
     Replica *replica = group->replica;
 
     /* The engine knows a leader only while the replica is open and undamaged. */
-    if (replica && replica->leader && replica->is_noted && !replica->fills.receiver &&
+    if (replica && replica->leader && replica->is_noted && !replica->snapshots.receiver &&
         !replica->has_failed && replica->written == replica->returned)
         replica_write_note(replica, &(ReplicaNote){.kind = REPLICA_NOTE_VOTE,
                                                    .term = replica->noted.term,

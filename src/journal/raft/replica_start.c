@@ -62,7 +62,7 @@ static void replay_void(Replica *replica, uint64_t index) {
         replica->log_last = index - 1;
 }
 
-static void replay_fill(Replica *replica, const ReplicaNote *note) {
+static void replay_snapshot(Replica *replica, const ReplicaNote *note) {
     MemberList members = {0};
     for (size_t i = 0; i < note->member_count; i++) {
         bool is_learner;
@@ -70,7 +70,7 @@ static void replay_fill(Replica *replica, const ReplicaNote *note) {
         vec_push(&members, ((ConsensusMember){member, is_learner}));
     }
     const ConsensusState state = {note->index, note->index_term, {members.at, members.len}};
-    if (replica_take_state(replica, &state, buf_slice(&replica->fill)) == OK)
+    if (replica_take_state(replica, &state, buf_slice(&replica->snapshot)) == OK)
         replica_tail_begin(&replica->tail, state.index, state.term);
     else
         replica_forgot(replica, "another server sent an invalid state");
@@ -97,15 +97,15 @@ static void replay_note(Journal *journal, JournalGroup *group, const Record *rec
         (void)replica_new(journal, group, &note, true);
     else if (replica && note.kind == REPLICA_NOTE_VOID)
         replay_void(replica, note.index);
-    else if (replica && note.kind == REPLICA_NOTE_STATE && replica->fill.ptr &&
+    else if (replica && note.kind == REPLICA_NOTE_STATE && replica->snapshot.ptr &&
              note.index > group->index_applied)
-        replay_fill(replica, &note);
+        replay_snapshot(replica, &note);
     else if (replica && note.replica == replica->id && note.index <= group->index_loaded)
         replay_covered_state(replica, &note);
     else if (replica && (note.kind == REPLICA_NOTE_VOTE || note.replica == replica->id))
         replay_vote(replica, &note);
     if (replica && note.kind == REPLICA_NOTE_STATE)
-        replica_drop_fill(replica); /* taken, or older than the checkpoint */
+        replica_drop_snapshot(replica); /* taken, or older than the checkpoint */
 }
 
 static void replay_entry(Replica *replica, const Record *record, LogPosition place) {
@@ -136,8 +136,8 @@ bool replica_replay(Journal *journal, JournalGroup *group, const Record *record,
         replay_note(journal, group, record);
         return true;
     }
-    if (record->type == RECORD_FILL && group->replica) {
-        (void)replica_keep_fill(group->replica, record_raw(record));
+    if (record->type == RECORD_SNAPSHOT && group->replica) {
+        (void)replica_keep_snapshot(group->replica, record_raw(record));
         return true;
     }
     if (record->term == 0 || group->replica == NULL)
@@ -184,8 +184,8 @@ static void list_old(Replica *replica) {
 
 void replica_begin_damaged(Replica *replica, const char *why) {
     const JournalGroup *group = replica->group;
-    replica->fills.is_worthless |=
-        group->ops->fill && (group->has_guessed || group->has_lost_replica);
+    replica->snapshots.is_worthless |=
+        group->ops->snapshot && (group->has_guessed || group->has_lost_replica);
     replica_forgot(replica, why);
 }
 
@@ -199,7 +199,7 @@ void replicas_check(Journal *journal, bool has_damage) {
     journal->has_damage = has_damage;
     LIST_FOR_EACH(link, &journal->replicas) {
         Replica *replica = CONTAINER_OF(link, Replica, link);
-        replica->fills.is_worthless |= replica->durable.commit == NEVER_REACHED_WORTHLESS;
+        replica->snapshots.is_worthless |= replica->durable.commit == NEVER_REACHED_WORTHLESS;
         replica_settle_lost(replica);
         if (replica->state == STATE_DIVERGED)
             replica_stop_because(replica, MAJORITY_LACKS_ENTRIES);
@@ -210,7 +210,7 @@ void replicas_check(Journal *journal, bool has_damage) {
         else if (may_lack_unsynced_entries(replica))
             replica_forgot(replica, "the machine went down while writes were not synced");
         if (replica->group->is_index_file_lost && replica->members.len != 1) {
-            replica->fills.is_worthless = true;
+            replica->snapshots.is_worthless = true;
             replica_forgot(replica, "its index file is lost");
         }
         replica->recovered = replica_tail_last(&replica->tail);
@@ -227,7 +227,7 @@ static uint64_t saved_commit(const Replica *replica, uint64_t index) {
         return NEVER_REACHED_DIVERGED;
     if (!replica_is_incomplete(replica))
         return index;
-    return replica->fills.is_worthless ? NEVER_REACHED_WORTHLESS : NEVER_REACHED;
+    return replica->snapshots.is_worthless ? NEVER_REACHED_WORTHLESS : NEVER_REACHED;
 }
 
 void replica_save(Replica *replica, uint64_t index, Buf *out) {

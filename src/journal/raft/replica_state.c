@@ -1,12 +1,12 @@
 /* A state that replaces a replica's entries. A small catalog comes with the engine's snapshot
- * message; all else needs a fill (replica_fill.h). The catalog's state stands in the log before the
- * note that entries go on from there. */
+ * message; all else needs a snapshot (replica_snapshot.h). The catalog's state stands in the log
+ * before the note that entries go on from there. */
 #include "base/bytes.h"
 #include "io/clock.h"
 #include "journal/raft/replica_private.h"
 
 /* So long a replica may take before it is asked what it has. */
-enum { FILL_TICKS = 10 };
+enum { SNAPSHOT_TICKS = 10 };
 /* A larger state is fetched in chunks. */
 enum { STATE_RECORD_BYTES_MAX = 1024 * 1024 };
 
@@ -20,58 +20,59 @@ bool replica_has_entry(const Replica *replica, uint64_t index, uint64_t term) {
             replica_tail_term(&replica->tail, index) == term);
 }
 
-static Record fill_record(Slice bytes) {
-    return (Record){.type = RECORD_FILL,
-                    .flags = REPLICA_FILL_STATE,
+static Record snapshot_record(Slice bytes) {
+    return (Record){.type = RECORD_SNAPSHOT,
+                    .flags = REPLICA_SNAPSHOT_STATE,
                     .time_ns = clock_wall_ns(),
                     .payload = bytes};
 }
 
-Shared *replica_make_fill(Replica *replica) {
+Shared *replica_make_snapshot(Replica *replica) {
     Buf state = {0};
-    if (replica->group->ops->fill)
+    if (replica->group->ops->snapshot)
         return NULL;
     replica->group->ops->give(replica->group, &state);
-    const Record record = fill_record(buf_slice(&state));
-    Shared *fill = state.len <= STATE_RECORD_BYTES_MAX ? replica_encode(replica, &record) : NULL;
+    const Record record = snapshot_record(buf_slice(&state));
+    Shared *snapshot =
+        state.len <= STATE_RECORD_BYTES_MAX ? replica_encode(replica, &record) : NULL;
     buf_done(&state);
-    return fill;
+    return snapshot;
 }
 
-void replica_note_filling(Replica *replica, uint64_t to) {
-    vec_push(&replica->filling, ((Filling){to, FILL_TICKS}));
+void replica_note_sent_snapshot(Replica *replica, uint64_t to) {
+    vec_push(&replica->sent_snapshots, ((SentSnapshot){to, SNAPSHOT_TICKS}));
 }
 
-uint64_t replica_next_filled(Replica *replica) {
-    for (size_t i = 0; i < replica->filling.len; i++) {
-        uint64_t to = replica->filling.at[i].to;
-        if (replica_is_filling(replica, to) || --replica->filling.at[i].ticks > 0)
+uint64_t replica_next_snapshot_to_report(Replica *replica) {
+    for (size_t i = 0; i < replica->sent_snapshots.len; i++) {
+        uint64_t to = replica->sent_snapshots.at[i].to;
+        if (replica_is_sending_snapshot(replica, to) || --replica->sent_snapshots.at[i].ticks > 0)
             continue;
-        vec_remove_ordered(&replica->filling, i);
+        vec_remove_ordered(&replica->sent_snapshots, i);
         return to;
     }
     return 0;
 }
 
-bool replica_keep_fill(Replica *replica, Slice raw) {
+bool replica_keep_snapshot(Replica *replica, Slice raw) {
     Record record;
     size_t used;
-    if (!replica->group->ops->take || replica->group->ops->fill || replica->is_in_steps ||
+    if (!replica->group->ops->take || replica->group->ops->snapshot || replica->is_in_steps ||
         replica->fetch || record_parse(raw, &record, &used) != OK || used != raw.len ||
-        record.type != RECORD_FILL || record.group != replica->group->id ||
+        record.type != RECORD_SNAPSHOT || record.group != replica->group->id ||
         !replica_record_is_good(&record))
         return false;
-    uint64_t offset = record.flags == REPLICA_FILL_PART ? bytes_get_u64(record.subject.ptr) : 0;
-    if (offset != replica->fill.len)
-        replica_drop_fill(replica);
-    if (offset != replica->fill.len)
+    uint64_t offset = record.flags == REPLICA_SNAPSHOT_PART ? bytes_get_u64(record.subject.ptr) : 0;
+    if (offset != replica->snapshot.len)
+        replica_drop_snapshot(replica);
+    if (offset != replica->snapshot.len)
         return false;
-    buf_append(&replica->fill, record.payload);
+    buf_append(&replica->snapshot, record.payload);
     return true;
 }
 
-void replica_drop_fill(Replica *replica) {
-    buf_done(&replica->fill);
+void replica_drop_snapshot(Replica *replica) {
+    buf_done(&replica->snapshot);
 }
 
 Status replica_take_state(Replica *replica, const ConsensusState *state, Slice bytes) {
@@ -79,7 +80,7 @@ Status replica_take_state(Replica *replica, const ConsensusState *state, Slice b
     Status status = bytes.ptr ? group->ops->take(group, bytes) : ERR_CORRUPT;
     if (status != OK)
         return status;
-    replica->fills.digest = (Digest){0};
+    replica->snapshots.digest = (Digest){0};
     replica_tell_places(replica);
     replica_drop_entries(replica, group->index_applied + 1);
     vec_clear(&replica->places);
@@ -100,10 +101,10 @@ static void write_parts(Replica *replica, Slice bytes) {
     size_t at = 0, max = replica->journal->batch_bytes_max;
     do {
         char offset[8];
-        Record record = fill_record(slice_first(slice_from_at(bytes, at), max));
+        Record record = snapshot_record(slice_first(slice_from_at(bytes, at), max));
         if (bytes.len > max) {
             bytes_put_u64(offset, at);
-            record.flags = REPLICA_FILL_PART;
+            record.flags = REPLICA_SNAPSHOT_PART;
             record.subject = slice_from(offset, sizeof offset);
         }
         Shared *raw = replica_encode(replica, &record);
@@ -131,13 +132,13 @@ void replica_write_state(Replica *replica, ReplicaFacts facts, Slice bytes) {
 }
 
 void replica_install(Replica *replica, const ConsensusState *state) {
-    if (replica_take_state(replica, state, buf_slice(&replica->fill)) != OK) {
+    if (replica_take_state(replica, state, buf_slice(&replica->snapshot)) != OK) {
         replica_forgot(replica, "another server sent an invalid state");
         return;
     }
     replica_tail_replace(&replica->tail, state->index, state->term);
     replica->states_pending++;
     replica->is_noted = false;
-    replica->is_filled = true;
-    replica_write_state(replica, replica->noted, buf_slice(&replica->fill));
+    replica->stands_on_snapshot = true;
+    replica_write_state(replica, replica->noted, buf_slice(&replica->snapshot));
 }

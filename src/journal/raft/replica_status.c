@@ -94,7 +94,7 @@ static bool keeps_up(const Replica *replica) {
 
     if (replica->is_leading)
         return replica->has_announced_lead;
-    if (!replica->leader || replica->has_failed || replica->group->fill_index != 0)
+    if (!replica->leader || replica->has_failed || replica->group->snapshot_index != 0)
         return false;
     return replica->group->index_applied >= contact->commit ||
            (contact->met_goal && replica->journal->home->now_ns - contact->goal_ns < KEEP_UP_NS);

@@ -34,7 +34,7 @@ static void queue_all(Journal *journal) {
     LIST_FOR_EACH(link, &journal->replicas) {
         Replica *replica = CONTAINER_OF(link, Replica, link);
         replica_schedule(replica);
-        if (replica->group->id == 0 || replica_is_damaged(replica) || replica->fills.receiver)
+        if (replica->group->id == 0 || replica_is_damaged(replica) || replica->snapshots.receiver)
             continue;
         if (replica->durable.vote == replica->id)
             replica_queue(replica);

@@ -82,7 +82,8 @@ void witness_start(JournalStore *store, bool has_damage) {
     witness->wait_phase = !has_damage && witness_catalog(witness) ? WAIT_ASKING : WAIT_OVER;
     atomic_count_set(&witness->is_waiting, witness->wait_phase != WAIT_OVER);
     for (unsigned i = 0; i < store->all[0]->count; i++)
-        store->journals[i].fills.has_forgotten = has_damage; /* replicas_check has marked them */
+        store->journals[i].snapshots.has_forgotten =
+            has_damage; /* replicas_check has marked them */
 }
 
 void witness_set_catalog_damaged(Witness *witness, bool is_damaged) {
@@ -94,10 +95,10 @@ bool witness_is_catalog_damaged(const Witness *witness) {
 }
 
 static void tell_only_replicas(Journal *journal) {
-    if (journal->fills.has_told_rollback ||
+    if (journal->snapshots.has_told_rollback ||
         !atomic_count_observe(&journal->store->witness->is_rolled_back))
         return;
-    journal->fills.has_told_rollback = true;
+    journal->snapshots.has_told_rollback = true;
     LIST_FOR_EACH(link, &journal->groups) {
         JournalGroup *group = CONTAINER_OF(link, JournalGroup, link);
         if (link != journal->marker && !group->is_memory && group->ops->rolled_back &&
@@ -108,10 +109,10 @@ static void tell_only_replicas(Journal *journal) {
 
 void witness_check(Journal *journal) {
     tell_only_replicas(journal);
-    if (journal->fills.has_forgotten ||
+    if (journal->snapshots.has_forgotten ||
         !atomic_count_observe(&journal->store->witness->has_forgotten))
         return;
-    journal->fills.has_forgotten = true;
+    journal->snapshots.has_forgotten = true;
     LIST_FOR_EACH(link, &journal->replicas)
     replica_forgot(CONTAINER_OF(link, Replica, link), "the store has lost the end of its log");
     (void)journal_want_checkpoint(journal); /* it also wakes the first worker for save_loss */

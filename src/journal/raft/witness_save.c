@@ -76,7 +76,7 @@ int64_t journal_backup_ns(const Journal *journal) {
 /* --- the log --- */
 
 void witness_log_soon(Journal *journal, const PeerBlock *peer) {
-    PeerBlocks *heard = &journal->fills.heard;
+    PeerBlocks *heard = &journal->snapshots.heard;
     size_t i = 0;
     while (i < heard->len && heard->at[i].server != peer->server)
         i++;
@@ -103,7 +103,7 @@ void witness_log_misses(Journal *journal) {
 }
 
 Record witness_note(const Journal *journal) {
-    const PeerBlocks *heard = &journal->fills.heard;
+    const PeerBlocks *heard = &journal->snapshots.heard;
     return (Record){.type = RECORD_REPLICA,
                     .flags = REPLICA_PEERS_HEARD,
                     .group = WITNESS_GROUP,

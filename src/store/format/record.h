@@ -74,7 +74,7 @@ typedef enum RecordType {
     RECORD_REPLICA = 40,    /* a note: what this store knows of its replica */
     RECORD_FIRST = 41,      /* the entry that a leader begins with; it does nothing */
     RECORD_MEMBERS = 42,    /* one replica comes, goes, or gets a vote */
-    RECORD_FILL = 43,       /* a note: a state that another replica has sent */
+    RECORD_SNAPSHOT = 43,   /* a note: a state that another replica has sent */
     RECORD_MEMBER = 45,     /* group 0: a server joins the cluster. subject: its name; payload: u32
                                number, u64 store */
     RECORD_CLUSTER = 44,    /* group 0: this server has promised itself to a cluster

@@ -93,10 +93,10 @@ bool replica_record_is_good(const Record *record) {
         return record->term && !record->flags && !record->payload.len;
     case RECORD_MEMBERS:
         return record->term && is_good_change(record);
-    case RECORD_FILL:
+    case RECORD_SNAPSHOT:
         return !record->term && !record->index &&
-               (record->flags == REPLICA_FILL_STATE ||
-                (record->flags == REPLICA_FILL_PART && record->subject.len == 8));
+               (record->flags == REPLICA_SNAPSHOT_STATE ||
+                (record->flags == REPLICA_SNAPSHOT_PART && record->subject.len == 8));
     default:
         return true;
     }

@@ -47,11 +47,11 @@ void replica_note_add_member(Buf *out, uint64_t replica, bool is_learner);
  * (u64). Values as in journal/raft/consensus.h. */
 enum { REPLICA_ADD_VOTER = 2, REPLICA_ADD_LEARNER = 3, REPLICA_REMOVE = 4 };
 
-/* Record.flags of RECORD_FILL: the payload is the group's state, with every entry up to the index
- * of the REPLICA_NOTE_STATE that follows. */
+/* Record.flags of RECORD_SNAPSHOT: the payload is the group's state, with every entry up to the
+ * index of the REPLICA_NOTE_STATE that follows. */
 enum {
-    REPLICA_FILL_STATE = 1,
-    REPLICA_FILL_PART = 2, /* of a large state; subject: u64 offset in it */
+    REPLICA_SNAPSHOT_STATE = 1,
+    REPLICA_SNAPSHOT_PART = 2, /* of a large state; subject: u64 offset in it */
 };
 
 /* Record.flags of a RECORD_REPLICA in checkpoints of releases that had no WITNESS file. The payload
@@ -61,6 +61,6 @@ enum { REPLICA_PEER_BLOCKS = 16 };
  * not know this note skips it like the record of a deleted stream. */
 enum { REPLICA_PEERS_HEARD = 17, WITNESS_GROUP = INT32_MAX };
 
-/* Whether a record of types RECORD_REPLICA to RECORD_FILL is as this version writes it; true for
- * others. */
+/* Whether a record of types RECORD_REPLICA to RECORD_SNAPSHOT is as this version writes it; true
+ * for others. */
 bool replica_record_is_good(const Record *record);

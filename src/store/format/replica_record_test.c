@@ -71,7 +71,7 @@ static void what_another_version_may_mean_is_not_understood(void **state) {
          {.type = RECORD_MEMBERS, .flags = 5, .term = 5, .payload = slice_from(ones, 8)}},
         {"a change of nobody",
          {.type = RECORD_MEMBERS, .flags = 2, .term = 5, .payload = slice_from(zeros, 8)}},
-        {"an empty fill", {.type = RECORD_FILL}},
+        {"an empty fill", {.type = RECORD_SNAPSHOT}},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
         if (replica_record_is_good(&cases[i].record))

@@ -33,7 +33,7 @@ uint64_t log_last_late_copy(const Log *log);
 /* Asks for the erasure of what lies at place, and of its copies. */
 void log_erase(Log *log, LogPosition place, LogTrace what);
 
-/* A replicated group has erased at that position of its data (journal/raft/fill.h). */
+/* A replicated group has erased at that position of its data (journal/raft/snapshot.h). */
 void log_note_eraser(Log *log, uint32_t group, uint64_t position);
 void log_forget_eraser(Log *log, uint32_t group);
 /* A follower at that position may have missed an erasure. */

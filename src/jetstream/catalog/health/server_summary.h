@@ -71,7 +71,7 @@ bool server_summaries_hear(const Catalog *catalog, uint32_t server);
 Fault server_summary_fault(const ServerSummary *summary, uint32_t group);
 /* Its FAULT_CATCHING_UP is the ordinary lag of a busy follower (own_report.h). */
 bool server_summary_lags_briefly(const ServerSummary *summary, uint32_t group);
-/* Its replica is empty or is still being filled, whatever its fault. */
+/* Its replica is empty or is still receiving a snapshot, whatever its fault. */
 bool server_summary_has_partial_copy(const ServerSummary *summary, uint32_t group);
 /* Copies the entries whose group has a fault or a hold there. False: the summary may not name
  * them all, and nothing was copied. */

@@ -53,7 +53,7 @@ typedef struct Census {
 Census census_take(const Assignment *assignment, const ReplicaReports *reports, uint64_t now_ns);
 /* The replicas can elect a leader without a rescue. */
 bool census_has_quorum(const Census *census);
-/* The assignment changed before any server had made its replica, so each waits to be filled. */
+/* The assignment changed before any server had made its replica, so each waits for a snapshot. */
 bool census_is_unborn(const Census *census);
 /* No replica that is still to report can have acknowledged what the others lack. */
 bool census_is_complete(const Census *census);

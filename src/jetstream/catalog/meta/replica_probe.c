@@ -145,8 +145,8 @@ static bool gives_up_a_copy(const StreamAssignment *assigned, MembershipStep ste
            !member->is_learner && !(assignment_marks(assignment, step.replica) & MARK_LOST);
 }
 
-/* The stream is left with fewer replicas, or with one. Any other change fills a new replica, and
- * that fill reads all messages. */
+/* The stream is left with fewer replicas, or with one. Any other change sends a new replica a
+ * snapshot, and that transfer reads all messages. */
 static bool loses_redundancy(const Stream *stream) {
     const Assignment *assignment = &stream->assigned->assignment;
     uint32_t servers[ASSIGNED_MAX];

@@ -125,15 +125,15 @@ static void mark_far_servers(const Catalog *catalog, Planner *planner) {
 }
 
 /* Its disk is busy with the copies, and writes to a stream that it led would wait for them. */
-static bool is_being_filled(const Catalog *catalog, Slice server) {
+static bool is_receiving_snapshot(const Catalog *catalog, Slice server) {
     return server_summary_of(catalog, server).partial.len > 0;
 }
 
-static bool is_any_being_filled(const Catalog *catalog) {
+static bool is_any_receiving_snapshot(const Catalog *catalog) {
     const Member *member;
 
     for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
-        if (is_being_filled(catalog, member_name(member)))
+        if (is_receiving_snapshot(catalog, member_name(member)))
             return true;
     return false;
 }
@@ -148,7 +148,7 @@ static bool walk(LeaderBalance *balance, const Catalog *catalog) {
     mark_far_servers(catalog, &planner);
     for (size_t i = 0; i < planner.count; i++)
         planner.servers[i].is_unfit |=
-            is_being_filled(catalog, planner.servers[i].name) ||
+            is_receiving_snapshot(catalog, planner.servers[i].name) ||
             catalog_links_of(catalog, planner.servers[i].number) != LINK_GOOD;
     for (size_t i = 0; i < planner.count && i < balance->leads.len; i++)
         planner.servers[i].leads = balance->leads.at[i];
@@ -214,7 +214,7 @@ bool leader_balance_tick(LeaderBalance *balance, Catalog *catalog) {
     if (!wait_ns || members_committed_level(catalog->members) < INTEGRITY_LEVEL)
         return false;
     const uint64_t digest = digest_servers(catalog);
-    const bool are_replicas_changing = catalog->changing.len || is_any_being_filled(catalog);
+    const bool are_replicas_changing = catalog->changing.len || is_any_receiving_snapshot(catalog);
     if (catalog->by_group.len == 0) /* new streams take turns anyway */
         enter(balance, LEADERS_AT_REST);
     else if (digest != balance->servers_digest ||

@@ -147,8 +147,8 @@ static uint64_t sum_of(const uint64_t by_storage[2]) {
 }
 
 /* Indexes and the heads of records add to the bytes of messages; compression and deduplication take
- * from them. The servers that have the stream show by how much. One that is being filled shows too
- * much, so the lowest counts. */
+ * from them. The servers that have the stream show by how much. One that is receiving snapshots
+ * shows too much, so the lowest counts. */
 static double volume_per_byte(const Planner *planner, const PlanStream *stream) {
     double lowest = INFINITY;
 

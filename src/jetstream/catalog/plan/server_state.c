@@ -3,7 +3,8 @@
 #include "jetstream/catalog/meta/catalog_cluster.h"
 #include "jetstream/catalog/meta/super_cluster.h"
 
-/* The meta group went on without it. It asks for a new replica of that group, or is filling one. */
+/* The meta group went on without it. It asks for a new replica of that group, or is receiving its
+ * snapshot. */
 static bool is_rejoining(const MemberStatus *status) {
     return status->seat_request || (status->seat > 1 && status->last_index == 0);
 }

@@ -20,7 +20,8 @@ static __attribute__((noinline)) bool lacks_entries(const Stream *stream) {
 static bool is_whole(const StreamRef *ref) {
     Stream *stream = ref->stream;
 
-    if (stream->group.offline || stream->group.fill_index || journal_is_reapplying(&stream->group))
+    if (stream->group.offline || stream->group.snapshot_index ||
+        journal_is_reapplying(&stream->group))
         return false;
     /* The leader that it follows may have been replaced by one in another region. */
     if (stream_obstacles(stream) & UNSERVED_MAY_HAVE_FAILED_OVER && !stream_is_read_replica(stream))

@@ -77,7 +77,7 @@ static Route route_for(RouteNeed need) {
     workers[0].all = all;
     workers[0].count = 2;
     JetStream js = {.home = all[0], .servers.len = facts & SINGLE ? 0 : 2};
-    Stream stream = {.group.fill_index = facts & IN_SNAPSHOT,
+    Stream stream = {.group.snapshot_index = facts & IN_SNAPSHOT,
                      .js = &js,
                      .unled_ns = facts & LEADERLESS,
                      .is_started = facts & LEADS,

@@ -11,7 +11,7 @@
 
 #include "base/mem.h"
 #include "jetstream/stream/counter/counters_private.h"
-#include "jetstream/stream/replica/stream_fill.h"
+#include "jetstream/stream/replica/stream_snapshot.h"
 #include "jetstream/stream/stream_propose.h"
 #include "rig/world_stream.h"
 
@@ -518,8 +518,8 @@ static void an_earlier_lost_entry_excuses_no_increment_without_a_base(void **sta
     stream_free(copy);
 }
 
-/* A follower checks increments again once a fill has replaced its totals. */
-static void a_fill_ends_the_doubt_about_lost_increments(void **state) {
+/* A follower checks increments again once a snapshot has replaced its totals. */
+static void a_snapshot_ends_the_doubt_about_lost_increments(void **state) {
     (void)state;
     Stream *stream = world_stream(COUNTED);
     Account *account = stream->account;
@@ -531,7 +531,7 @@ static void a_fill_ends_the_doubt_about_lost_increments(void **state) {
     Stream *copy = new_copy(account);
     stream_group_ops.lost(&copy->group, &(Record){.index = script.entries[0].record.index}, 0);
     assert_true(counters_fit(copy, second, false));
-    assert_int_equal(stream_fill_reset(copy), OK);
+    assert_int_equal(stream_snapshot_reset(copy), OK);
     assert_false(counters_fit(copy, second, false));
     stream_free(copy);
 }
@@ -587,8 +587,8 @@ int main(void) {
                                         script_teardown),
         cmocka_unit_test_setup_teardown(an_earlier_lost_entry_excuses_no_increment_without_a_base,
                                         script_setup, script_teardown),
-        cmocka_unit_test_setup_teardown(a_fill_ends_the_doubt_about_lost_increments, script_setup,
-                                        script_teardown),
+        cmocka_unit_test_setup_teardown(a_snapshot_ends_the_doubt_about_lost_increments,
+                                        script_setup, script_teardown),
         cmocka_unit_test_setup_teardown(what_was_counted_is_not_in_flight_any_more, script_setup,
                                         script_teardown),
     };

@@ -74,7 +74,7 @@ static void make_streams(void) {
 
 /* The index file of stream FIRST holds the checkpoint up, while S gets all its messages. One more
  * follows the checkpoint. */
-static void fill_during_a_checkpoint(void (*store_rotten)(void)) {
+static void snapshot_during_a_checkpoint(void (*store_rotten)(void)) {
     make_streams();
     publish("FIRST", MESSAGES);
     world_find_stream("FIRST")->group.wants_index_file = stream->group.wants_index_file = true;
@@ -129,7 +129,7 @@ static void all_others_must_be_whole(unsigned rotten_seq) {
 static void an_entry_that_rots_into_the_next_index_costs_only_itself(void **state) {
     (void)state;
     for (int is_rebuilt = 1; is_rebuilt >= 0; is_rebuilt--) {
-        fill_during_a_checkpoint(publish_rotten);
+        snapshot_during_a_checkpoint(publish_rotten);
         world_close();
         rot_entry(INDEX_AT, next_index, sizeof next_index);
         if (is_rebuilt)
@@ -141,7 +141,7 @@ static void an_entry_that_rots_into_the_next_index_costs_only_itself(void **stat
 static void an_entry_behind_the_last_message_does_not_displace_the_next_one(void **state) {
     (void)state;
     for (int is_rebuilt = 1; is_rebuilt >= 0; is_rebuilt--) {
-        fill_during_a_checkpoint(publish_and_delete_rotten);
+        snapshot_during_a_checkpoint(publish_and_delete_rotten);
         world_close();
         rot_entry(INDEX_AT, next_index, sizeof next_index);
         if (is_rebuilt)
@@ -188,7 +188,7 @@ static void an_entry_that_rots_into_the_catalog_costs_no_stream(void **state) {
 
 static void an_entry_that_rots_into_a_transaction_costs_only_itself(void **state) {
     (void)state;
-    fill_during_a_checkpoint(publish_rotten);
+    snapshot_during_a_checkpoint(publish_rotten);
     world_close();
     rot_entry(TYPE_AT, RECORD_TRANSACTION, 1);
     rot_index_files();
@@ -197,7 +197,7 @@ static void an_entry_that_rots_into_a_transaction_costs_only_itself(void **state
 
 static void a_transaction_that_rots_into_another_stream_costs_only_itself(void **state) {
     (void)state;
-    fill_during_a_checkpoint(commit_rotten);
+    snapshot_during_a_checkpoint(commit_rotten);
     uint32_t group = stream->group.id;
     world_close();
     rot_entry(RECORD_HEADER_BYTES, group, sizeof group);

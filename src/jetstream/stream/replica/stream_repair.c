@@ -7,8 +7,8 @@
 #include "jetstream/message/stream_wait.h"
 #include "jetstream/stream/replica/stream_repair_private.h"
 #include "jetstream/stream/stream_parts.h"
-#include "journal/raft/fill.h"
 #include "journal/raft/replica.h"
+#include "journal/raft/snapshot.h"
 
 enum {
     SEQS_PER_REQUEST = 512,
@@ -92,7 +92,7 @@ static bool are_all_lacking(const StreamRepair *repair) {
     return true;
 }
 
-/* This replica may be a learner, which a fill has given damaged messages. */
+/* This replica may be a learner, which a snapshot has given damaged messages. */
 static bool has_somebody_to_ask(const Stream *stream) {
     return (stream->parts->repair && stream->parts->repair->survivors.len) ||
            (stream->group.replica && count_voters(stream, journal_replica(&stream->group)) > 0);
@@ -139,13 +139,13 @@ uint64_t stream_repair_keep_dues(Stream *stream) {
     return repair->kept_dues;
 }
 
-bool stream_repair_may_refill(const Stream *stream) {
+bool stream_repair_may_want_snapshot(const Stream *stream) {
     return count_voters(stream, 0) > 2;
 }
 
 void stream_repair_all(Stream *stream, const char *why) {
-    if (stream_repair_may_refill(stream))
-        journal_refill(&stream->group, why);
+    if (stream_repair_may_want_snapshot(stream))
+        journal_want_whole_snapshot(&stream->group, why);
 }
 
 static const char beyond_repair[] = "messages are lost together with their index file";
@@ -188,7 +188,7 @@ void stream_repair_after_recovery(Stream *stream) {
     MsgScan scan;
     uint64_t seq, left = stream->state.damaged;
     if (!left || !stream->group.replica || journal_is_damaged(&stream->group) ||
-        !stream_repair_may_refill(stream))
+        !stream_repair_may_want_snapshot(stream))
         return;
     msg_scan_up(&scan, stream->index, 0);
     for (const MsgSlot *slot; left && (slot = msg_scan_next_up(&scan, &seq)) != NULL;) {

@@ -5,22 +5,22 @@
  *
  * Replicas tell each other (journal_tell):
  *   RECORD_SKIP   a request. payload: sequences (packed.h)
- *   RECORD_MOVED  the reply: those that the replica can read, as in stream_fill.h; empty if it has
- *                 none */
+ *   RECORD_MOVED  the reply: those that the replica can read, as in stream_snapshot.h; empty if it
+ * has none */
 #pragma once
 
 #include "jetstream/message/stream_read.h"
 
 /* seq was found damaged; 0: any may be. Does nothing on a stream with one replica. */
 void stream_repair_start(Stream *stream, uint64_t seq);
-/* A replica that is filled cannot read from a damaged message when it expires. So that time joins
- * those that were given (stream_given_dues), which the state tells. Returns how many have joined so
- * far. O(times to live) after new damage, else O(1). */
+/* A replica that installs a snapshot cannot read from a damaged message when it expires. So that
+ * time joins those that were given (stream_given_dues), which the state tells. Returns how many
+ * have joined so far. O(times to live) after new damage, else O(1). */
 uint64_t stream_repair_keep_dues(Stream *stream);
 /* The other replicas have a quorum without this one. */
-bool stream_repair_may_refill(const Stream *stream);
-/* The index is damaged: the replica is filled from nothing, if stream_repair_may_refill. why:
- * static. */
+bool stream_repair_may_want_snapshot(const Stream *stream);
+/* The index is damaged: the replica fetches a whole snapshot, if stream_repair_may_want_snapshot.
+ * why: static. */
 void stream_repair_all(Stream *stream, const char *why);
 /* After stream_settle_places. ERR_CORRUPT: messages are lost in a way that only stream_repair_all
  * mends. ERR_BUSY: the search of a long index goes on in later turns; ask again. */
@@ -39,7 +39,7 @@ bool stream_repair_verify(Stream *stream, uint64_t round);
 bool stream_repair_take_news(Stream *stream);
 void stream_repair_free(Stream *stream);
 
-/* FillOps.told */
+/* ReplicaSnapshotOps.told */
 void stream_repair_on_told(JournalGroup *group, uint64_t from, const Record *record);
 /* Its note is durable; with place 0 the log refused it. */
 void stream_repair_apply(Stream *stream, const Record *note, LogPosition place);

@@ -1,7 +1,7 @@
 /* Repair: reads the messages that another replica asks for, and replies. */
 #include "jetstream/index/packed.h"
-#include "jetstream/stream/replica/stream_fill.h"
 #include "jetstream/stream/replica/stream_repair_private.h"
+#include "jetstream/stream/replica/stream_snapshot.h"
 
 static void answer(StreamRepair *repair) {
     Stream *stream = repair->stream;
@@ -12,7 +12,7 @@ static void answer(StreamRepair *repair) {
         StoredMsg msg;
         Status status = stream_read(stream, seq, &msg);
         if (status == OK) {
-            stream_fill_add(stream, &msg, &repair->reply);
+            stream_snapshot_add(stream, &msg, &repair->reply);
             stored_msg_done(&msg);
         } else if (status == ERR_AGAIN && !stream_is_damaged(stream, seq)) {
             stream_fetch(stream, seq, &repair->fetch);

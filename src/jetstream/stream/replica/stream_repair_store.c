@@ -1,7 +1,7 @@
 /* Repair: appends the messages of a reply to the log, and points the index at them. */
 #include "base/log.h"
-#include "jetstream/stream/replica/stream_fill.h"
 #include "jetstream/stream/replica/stream_repair_private.h"
+#include "jetstream/stream/replica/stream_snapshot.h"
 #include "jetstream/stream/stream_parts.h"
 
 /* NULL unless seq is damaged here and the index describes this message. */
@@ -36,7 +36,7 @@ void repair_on_reply(StreamRepair *repair, uint64_t from, const Record *reply) {
     moved_scan(&scan, reply, 0);
     while (moved_next(&scan, false, &member)) {
         const MsgSlot *slot = slot_for(stream, member.seq, &member.record);
-        if (slot && stream_fill_is_message(stream, &member.record))
+        if (slot && stream_snapshot_is_message(stream, &member.record))
             add_for_slot(&member, slot, &writer);
     }
     const Record note = moved_writer_record(&writer);
@@ -57,7 +57,7 @@ static void replace(Stream *stream, const MovedMember *member, MsgSlot slot) {
     msg_index_move(stream->index, member->seq, member->place, bytes, member->bytes);
     stream_note_drop(stream, slot.place & ~MSG_REF, bytes);
     log_add_live(journal_log(stream->js->journal), member->place, member->bytes);
-    if (slot.size & MSG_HAS_TTL && message->headers.len) { /* a fill may not have known when */
+    if (slot.size & MSG_HAS_TTL && message->headers.len) { /* a snapshot may not have known when */
         PubHeaders ask;
         pub_headers_parse(message->headers, &ask);
         ttl_queue_push(&stream->parts->expiry.ttls,

@@ -1,4 +1,5 @@
-/* Before a fill, a damaged replica searches its index for messages that no repair brings back. */
+/* Before a snapshot transfer, a damaged replica searches its index for messages that no repair
+ * brings back. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -23,7 +24,7 @@ static Stream *long_damaged_stream(void) {
     return stream;
 }
 
-/* Nobody asks meanwhile, as the fill does so only ten times a second. */
+/* Nobody asks meanwhile, as the snapshot transfer does so only ten times a second. */
 static Status check_in_turns(Stream *stream) {
     unsigned turns = 1;
     assert_int_equal(stream_repair_check(stream), ERR_BUSY);

@@ -1,5 +1,5 @@
-/* The follower's side of a fill: it asks the leader for a snapshot, grants it a window of chunks,
- * and installs the snapshot with its engine closed. Only a checkpoint makes that durable.
+/* The follower's side of a transfer: it asks the leader for a snapshot, grants it a window of
+ * chunks, and installs the snapshot with its engine closed. Only a checkpoint makes that durable.
  *
  * A damaged replica may have forgotten votes and acknowledgements. Its leader first commits a new
  * entry, the barrier, without it. Every quorum then has another member that refuses the candidates
@@ -31,7 +31,7 @@ enum {
 static const char MAY_HAVE_OTHER_MESSAGES[] = "it may have messages that the leader lacks";
 
 typedef enum Phase {
-    PHASE_WAITING, /* in JournalFills.waiting */
+    PHASE_WAITING, /* in JournalSnapshots.waiting */
     PHASE_ASKING,
     PHASE_RECEIVING,
     PHASE_INSTALLING, /* all has come; the engine is closed */
@@ -42,7 +42,7 @@ typedef enum Phase {
 
 typedef enum Ack { ACK_IF_NEW, ACK_PING, ACK_RESEND } Ack;
 
-typedef struct FillReceiver {
+typedef struct SnapshotReceiver {
     Replica *replica;
     Link link;
     Task task;
@@ -56,66 +56,66 @@ typedef struct FillReceiver {
     bool is_healing, is_begun, has_last;
     bool was_refused; /* by a member that it has asked */
 
-    uint64_t snapshot, term, index, index_term; /* see MESSAGE_FILL_CHUNK */
+    uint64_t snapshot, term, index, index_term; /* see MESSAGE_SNAPSHOT_CHUNK */
     MemberList members;
-    Shared *chunks[FILL_WINDOW_CHUNKS_MAX]; /* numbers [written, received) */
+    Shared *chunks[SNAPSHOT_WINDOW_CHUNKS_MAX]; /* numbers [written, received) */
     uint64_t written, received, granted;
     uint64_t missed; /* 1 + the number of the chunk that was asked for again last */
     Buf state;
     uint64_t bytes, started_ns;
     uint64_t checkpoint;
-} FillReceiver;
+} SnapshotReceiver;
 
 static void on_task(Task *task);
 static void on_tick(Timer *timer);
 static void on_turn(Timer *timer);
 
-static bool needs_fill(const Replica *replica) {
-    return replica_is_damaged(replica) || replica->group->fill_index != 0;
+static bool needs_snapshot(const Replica *replica) {
+    return replica_is_damaged(replica) || replica->group->snapshot_index != 0;
 }
 
-bool replica_is_being_filled(const Replica *replica) {
-    const FillReceiver *receiver = replica->fills.receiver;
-    return replica->group->fill_index || (receiver && receiver->phase != PHASE_WAITING);
+bool replica_is_receiving_snapshot(const Replica *replica) {
+    const SnapshotReceiver *receiver = replica->snapshots.receiver;
+    return replica->group->snapshot_index || (receiver && receiver->phase != PHASE_WAITING);
 }
 
 bool replica_is_installing(const Replica *replica) {
-    const FillReceiver *receiver = replica->fills.receiver;
+    const SnapshotReceiver *receiver = replica->snapshots.receiver;
     return receiver && (receiver->phase == PHASE_INSTALLING || receiver->phase == PHASE_SAVING);
 }
 
 /* --- life --- */
 
-void fill_receiver_want(Replica *replica) {
-    if (replica->fills.receiver || replica_is_stopped(replica) || !replica->group->ops->take)
+void snapshot_receiver_want(Replica *replica) {
+    if (replica->snapshots.receiver || replica_is_stopped(replica) || !replica->group->ops->take)
         return;
-    FillReceiver *receiver = replica->fills.receiver = mem_zalloc(sizeof *receiver);
+    SnapshotReceiver *receiver = replica->snapshots.receiver = mem_zalloc(sizeof *receiver);
     receiver->replica = replica;
     task_init(&receiver->task, on_task);
     timer_init(&receiver->timer, on_tick);
     timer_init(&receiver->turn_timer, on_turn);
-    list_push_back(&replica->journal->fills.waiting, &receiver->link);
+    list_push_back(&replica->journal->snapshots.waiting, &receiver->link);
 }
 
-void fill_receiver_free(Replica *replica) {
-    FillReceiver *receiver = replica->fills.receiver;
+void snapshot_receiver_free(Replica *replica) {
+    SnapshotReceiver *receiver = replica->snapshots.receiver;
     if (receiver == NULL)
         return;
     if (receiver->phase != PHASE_WAITING && receiver->phase != PHASE_SAVING)
-        replica->journal->fills.running--;
+        replica->journal->snapshots.running--;
     list_remove(&receiver->link);
     task_cancel(&receiver->task);
     timer_cancel(replica->journal->home, &receiver->timer);
     timer_cancel(replica->journal->home, &receiver->turn_timer);
     for (uint64_t n = receiver->written; n < receiver->received; n++)
-        shared_unref(receiver->chunks[n % FILL_WINDOW_CHUNKS_MAX]);
+        shared_unref(receiver->chunks[n % SNAPSHOT_WINDOW_CHUNKS_MAX]);
     vec_done(&receiver->members);
     buf_done(&receiver->state);
     mem_free(receiver);
-    replica->fills.receiver = NULL;
+    replica->snapshots.receiver = NULL;
 }
 
-static void send(const FillReceiver *receiver, int type, ConsensusMessage message) {
+static void send(const SnapshotReceiver *receiver, int type, ConsensusMessage message) {
     message.to = receiver->source;
     message.request = receiver->request;
     if (message.to)
@@ -123,98 +123,100 @@ static void send(const FillReceiver *receiver, int type, ConsensusMessage messag
 }
 
 /* Frees receiver. A replica that is still partial or damaged queues up again. */
-static void end(FillReceiver *receiver) {
+static void end(SnapshotReceiver *receiver) {
     Replica *replica = receiver->replica;
-    send(receiver, MESSAGE_FILL_ACK, (ConsensusMessage){.is_forced = true});
-    fill_receiver_free(replica);
-    if (needs_fill(replica))
-        fill_receiver_want(replica);
+    send(receiver, MESSAGE_SNAPSHOT_ACK, (ConsensusMessage){.is_forced = true});
+    snapshot_receiver_free(replica);
+    if (needs_snapshot(replica))
+        snapshot_receiver_want(replica);
     replica_schedule(replica);
 }
 
-void journal_fill_failed(JournalGroup *group) {
-    FillReceiver *receiver = group->replica ? group->replica->fills.receiver : NULL;
+void journal_snapshot_failed(JournalGroup *group) {
+    SnapshotReceiver *receiver = group->replica ? group->replica->snapshots.receiver : NULL;
     if (receiver && receiver->phase == PHASE_RECEIVING)
         receiver->phase = PHASE_FAILED;
 }
 
-void fill_receiver_wake(Replica *replica) {
-    FillReceiver *receiver = replica->fills.receiver;
+void snapshot_receiver_wake(Replica *replica) {
+    SnapshotReceiver *receiver = replica->snapshots.receiver;
     if (receiver->phase == PHASE_RECEIVING || receiver->phase == PHASE_INSTALLING)
         worker_run_next_turn(replica->journal->home, &receiver->task);
 }
 
 static void on_turn(Timer *timer) {
-    fill_receiver_wake(CONTAINER_OF(timer, FillReceiver, turn_timer)->replica);
+    snapshot_receiver_wake(CONTAINER_OF(timer, SnapshotReceiver, turn_timer)->replica);
 }
 
-static void set_timer(FillReceiver *receiver) {
+static void set_timer(SnapshotReceiver *receiver) {
     timer_set(receiver->replica->journal->home, &receiver->timer,
               clock_mono_ns() + REPLICA_TICK_MS * NS_PER_MS);
 }
 
 /* --- asking --- */
 
-void fill_receiver_on_leader(Replica *replica, uint64_t leader) {
-    FillReceiver *receiver = replica->fills.receiver;
+void snapshot_receiver_on_leader(Replica *replica, uint64_t leader) {
+    SnapshotReceiver *receiver = replica->snapshots.receiver;
     if (receiver->phase == PHASE_WAITING && !receiver->source) { /* before the leaderless groups */
         list_remove(&receiver->link);
-        list_push_front(&replica->journal->fills.waiting, &receiver->link);
+        list_push_front(&replica->journal->snapshots.waiting, &receiver->link);
     }
     if (receiver->phase <= PHASE_ASKING)
         receiver->source = leader;
 }
 
-void fill_receiver_on_offer(Replica *replica, const ConsensusMessage *offer) {
+void snapshot_receiver_on_offer(Replica *replica, const ConsensusMessage *offer) {
     if (offer->term < replica->term || replica->is_leading)
         return;
-    fill_receiver_want(replica);
-    FillReceiver *receiver = replica->fills.receiver;
+    snapshot_receiver_want(replica);
+    SnapshotReceiver *receiver = replica->snapshots.receiver;
     if (receiver == NULL || receiver->phase != PHASE_WAITING)
         return;
     receiver->offer_index = offer->index;
     receiver->offer_term = offer->index_term;
-    fill_receiver_on_leader(replica, offer->from);
+    snapshot_receiver_on_leader(replica, offer->from);
 }
 
-static void ask(FillReceiver *receiver) {
+static void ask(SnapshotReceiver *receiver) {
     Replica *replica = receiver->replica;
     JournalGroup *group = replica->group;
     if (replica->is_in_steps || group->in_flight > group->held)
         return; /* its position still moves */
     if (!receiver->request) {
-        const FillOps *fill = group->ops->fill;
-        Status data = fill && !replica->fills.is_worthless ? fill->check(group) : ERR_NOT_FOUND;
+        const ReplicaSnapshotOps *snapshot = group->ops->snapshot;
+        Status data =
+            snapshot && !replica->snapshots.is_worthless ? snapshot->check(group) : ERR_NOT_FOUND;
         if (data == ERR_BUSY)
             return;
         receiver->request = rand_u64(&group->home->rand) | 1;
-        receiver->position = data == OK ? fill->position(group) : 0;
+        receiver->position = data == OK ? snapshot->position(group) : 0;
         receiver->is_healing = replica_is_damaged(replica);
     }
-    bool is_offered = receiver->offer_index > group->fill_index;
+    bool is_offered = receiver->offer_index > group->snapshot_index;
     replica_send_aside(
-        replica, MESSAGE_FILL_ASK,
+        replica, MESSAGE_SNAPSHOT_ASK,
         (ConsensusMessage){.to = receiver->source,
                            .request = receiver->request,
-                           .index = is_offered ? receiver->offer_index : group->fill_index,
-                           .index_term = is_offered ? receiver->offer_term : group->fill_term,
+                           .index = is_offered ? receiver->offer_index : group->snapshot_index,
+                           .index_term = is_offered ? receiver->offer_term : group->snapshot_term,
                            .hint = receiver->position,
                            .is_forced = receiver->is_healing},
         NULL);
 }
 
-void fill_receivers_start(Task *task) {
-    JournalFills *fills = CONTAINER_OF(task, JournalFills, start);
-    for (Link *link; fills->running < FILLS_MAX && (link = list_pop_front(&fills->waiting));) {
-        FillReceiver *receiver = CONTAINER_OF(link, FillReceiver, link);
+void snapshot_receivers_start(Task *task) {
+    JournalSnapshots *snapshots = CONTAINER_OF(task, JournalSnapshots, start);
+    for (Link *link; snapshots->running < SNAPSHOT_RECEIVERS_MAX &&
+                     (link = list_pop_front(&snapshots->waiting));) {
+        SnapshotReceiver *receiver = CONTAINER_OF(link, SnapshotReceiver, link);
         Replica *replica = receiver->replica;
-        if (!needs_fill(replica) &&
+        if (!needs_snapshot(replica) &&
             replica_has_entry(replica, receiver->offer_index, receiver->offer_term)) {
-            fill_receiver_free(replica); /* another leader had the entries */
+            snapshot_receiver_free(replica); /* another leader had the entries */
             continue;
         }
-        fills->running++;
-        fill_senders_free(replica);
+        snapshots->running++;
+        snapshot_senders_free(replica);
         receiver->phase = PHASE_ASKING;
         receiver->started_ns = clock_mono_ns();
         set_timer(receiver);
@@ -224,29 +226,29 @@ void fill_receivers_start(Task *task) {
 
 /* --- receiving --- */
 
-static uint64_t window_chunks(const FillReceiver *receiver) {
+static uint64_t window_chunks(const SnapshotReceiver *receiver) {
     uint64_t rtt_ms = replica_rtt_ns(receiver->replica, receiver->source) / NS_PER_MS;
-    uint64_t chunks = FILL_WINDOW_CHUNKS * (1 + rtt_ms / FILL_WINDOW_RTT_MS);
-    return chunks < FILL_WINDOW_CHUNKS_MAX ? chunks : FILL_WINDOW_CHUNKS_MAX;
+    uint64_t chunks = SNAPSHOT_WINDOW_CHUNKS * (1 + rtt_ms / SNAPSHOT_WINDOW_RTT_MS);
+    return chunks < SNAPSHOT_WINDOW_CHUNKS_MAX ? chunks : SNAPSHOT_WINDOW_CHUNKS_MAX;
 }
 
-static void grant(FillReceiver *receiver, Ack ack) {
+static void grant(SnapshotReceiver *receiver, Ack ack) {
     const Replica *replica = receiver->replica;
-    uint64_t unsynced = replica->group->in_flight, running = replica->journal->fills.running;
+    uint64_t unsynced = replica->group->in_flight, running = replica->journal->snapshots.running;
     uint64_t window = window_chunks(receiver) / (running ? running : 1);
     uint64_t granted = receiver->written + (window > unsynced ? window - unsynced : 0);
     if (granted <= receiver->granted && ack == ACK_IF_NEW)
         return;
     if (granted > receiver->granted)
         receiver->granted = granted;
-    send(receiver, MESSAGE_FILL_ACK,
+    send(receiver, MESSAGE_SNAPSHOT_ACK,
          (ConsensusMessage){.hint = receiver->received,
                             .commit = receiver->granted,
                             .index = ack == ACK_PING,
                             .is_rejected = ack == ACK_RESEND});
 }
 
-static void accept_snapshot(FillReceiver *receiver, const ConsensusMessage *message) {
+static void accept_snapshot(SnapshotReceiver *receiver, const ConsensusMessage *message) {
     receiver->phase = PHASE_RECEIVING;
     receiver->source = message->from;
     receiver->snapshot = message->asker;
@@ -257,29 +259,29 @@ static void accept_snapshot(FillReceiver *receiver, const ConsensusMessage *mess
         vec_push(&receiver->members, message->members.list[i]);
 }
 
-static void keep_chunk(FillReceiver *receiver, const ConsensusMessage *message, Slice raw) {
+static void keep_chunk(SnapshotReceiver *receiver, const ConsensusMessage *message, Slice raw) {
     if (message->hint > receiver->received && receiver->missed != receiver->received + 1) {
         receiver->missed = receiver->received + 1;
         grant(receiver, ACK_RESEND);
     }
     if (message->hint != receiver->received || receiver->has_last ||
-        receiver->received - receiver->written == FILL_WINDOW_CHUNKS_MAX)
+        receiver->received - receiver->written == SNAPSHOT_WINDOW_CHUNKS_MAX)
         return;
     Shared *copy = shared_new(raw.len);
     memcpy(shared_bytes(copy), raw.ptr, raw.len);
-    receiver->chunks[receiver->received++ % FILL_WINDOW_CHUNKS_MAX] = copy;
+    receiver->chunks[receiver->received++ % SNAPSHOT_WINDOW_CHUNKS_MAX] = copy;
     receiver->has_last = message->is_forced;
     receiver->bytes += raw.len;
-    fill_receiver_wake(receiver->replica);
+    snapshot_receiver_wake(receiver->replica);
 }
 
 /* The leader's log ends before an entry that this replica has as committed. */
-static bool is_ahead_of_leader(const FillReceiver *receiver, const ConsensusMessage *message) {
+static bool is_ahead_of_leader(const SnapshotReceiver *receiver, const ConsensusMessage *message) {
     const JournalGroup *group = receiver->replica->group;
-    if (receiver->phase != PHASE_ASKING || !group->ops->fill)
+    if (receiver->phase != PHASE_ASKING || !group->ops->snapshot)
         return false;
     if (message->is_rejected)
-        return message->term > group->fill_term && message->commit < group->fill_index;
+        return message->term > group->snapshot_term && message->commit < group->snapshot_index;
     return receiver->is_healing && message->index && message->index <= group->index_applied;
 }
 
@@ -291,7 +293,7 @@ static bool has_blind_voter(const Replica *replica, const MemberList *members) {
 }
 
 /* What a server has forgotten matters only in the groups in which it has voted. */
-static bool doubts_snapshot(const FillReceiver *receiver) {
+static bool doubts_snapshot(const SnapshotReceiver *receiver) {
     const Replica *replica = receiver->replica;
     MemberList last = {0};
 
@@ -306,18 +308,18 @@ static bool doubts_snapshot(const FillReceiver *receiver) {
 }
 
 /* The snapshot that begins with chunk may overwrite messages that its leader has never had. */
-static bool may_destroy_data(const FillReceiver *receiver, const Record *chunk) {
+static bool may_destroy_data(const SnapshotReceiver *receiver, const Record *chunk) {
     const Replica *replica = receiver->replica;
     const JournalGroup *group = replica->group;
-    if (!group->ops->fill || group->fill_index || replica->fills.is_worthless)
+    if (!group->ops->snapshot || group->snapshot_index || replica->snapshots.is_worthless)
         return false;
     return doubts_snapshot(receiver) ||
-           (receiver->position && !group->ops->fill->fits(group, chunk));
+           (receiver->position && !group->ops->snapshot->fits(group, chunk));
 }
 
-void fill_receiver_on_chunk(Replica *replica, const ConsensusMessage *message,
-                            const Record *chunk) {
-    FillReceiver *receiver = replica->fills.receiver;
+void snapshot_receiver_on_chunk(Replica *replica, const ConsensusMessage *message,
+                                const Record *chunk) {
+    SnapshotReceiver *receiver = replica->snapshots.receiver;
     if (!receiver || !receiver->request || message->request != receiver->request)
         return;
     if (is_ahead_of_leader(receiver, message)) {
@@ -363,21 +365,21 @@ void journal_erase_unapplied(JournalGroup *group) {
                   log_trace_of(clock_wall_ns()));
 }
 
-static Status begin(FillReceiver *receiver) {
+static Status begin(SnapshotReceiver *receiver) {
     Replica *replica = receiver->replica;
     JournalGroup *group = replica->group;
-    if (group->ops->fill) {
-        Status status = group->ops->fill->begin(group, receiver->position);
+    if (group->ops->snapshot) {
+        Status status = group->ops->snapshot->begin(group, receiver->position);
         if (status != OK)
             return status;
         /* The state that was dropped counts against the memory until the next checkpoint. */
         if (journal_memory_state(replica->journal) >= MEMORY_WAIT)
             (void)journal_want_checkpoint(replica->journal);
         note_copies(replica);
-        group->fill_index = receiver->index;
-        group->fill_term = receiver->index_term;
+        group->snapshot_index = receiver->index;
+        group->snapshot_term = receiver->index_term;
     }
-    replica->fills.is_worthless &= receiver->position != 0;
+    replica->snapshots.is_worthless &= receiver->position != 0;
     receiver->is_begun = true;
     replica_log(replica, LOG_INFO_LEVEL, "snapshot transfer started", "from=%.*s after_seq=%llu",
                 SLICE_ARG(replica_peer_name(replica, receiver->source)),
@@ -386,19 +388,19 @@ static Status begin(FillReceiver *receiver) {
 }
 
 static bool must_wait(const Replica *replica, const Record *chunk) {
-    return checkpointer_lags_behind_fills(replica->journal->store) ||
+    return checkpointer_lags_behind_snapshots(replica->journal->store) ||
            (chunk->type == RECORD_MOVED &&
             (store_space_delays(replica->journal->store->space) ||
              store_memory_stops_follower(replica->journal->store->memory, false)));
 }
 
 /* The catalog's state is taken in any case: without it, nothing could be deleted. */
-static Status keep_state(FillReceiver *receiver, Slice part) {
+static Status keep_state(SnapshotReceiver *receiver, Slice part) {
     Replica *replica = receiver->replica;
     const MemoryRoom room = journal_measure_memory(replica->journal);
     const MemoryBudget budget = memory_budget(room.limit);
 
-    if (!replica->group->ops->fill ||
+    if (!replica->group->ops->snapshot ||
         memory_fits_state(&budget, room.need, receiver->state.len + part.len)) {
         buf_append(&receiver->state, part);
         return OK;
@@ -410,14 +412,14 @@ static Status keep_state(FillReceiver *receiver, Slice part) {
     buf_done(&receiver->state);
     (void)journal_want_checkpoint(replica->journal); /* as in begin */
     send(receiver, MESSAGE_FORGET, (ConsensusMessage){0});
-    replica->fills.too_large += replica->fills.too_large <= NO_MEMORY_DOUBLINGS_MAX;
+    replica->snapshots.too_large += replica->snapshots.too_large <= NO_MEMORY_DOUBLINGS_MAX;
     receiver->phase = PHASE_NO_MEMORY;
     return ERR_BUSY;
 }
 
-static Status write_chunk(FillReceiver *receiver) {
+static Status write_chunk(SnapshotReceiver *receiver) {
     JournalGroup *group = receiver->replica->group;
-    Shared *raw = receiver->chunks[receiver->written % FILL_WINDOW_CHUNKS_MAX];
+    Shared *raw = receiver->chunks[receiver->written % SNAPSHOT_WINDOW_CHUNKS_MAX];
     if (group_share_waits(group)) {
         timer_set(group->home, &receiver->turn_timer, group->turn_ns);
         return ERR_BUSY;
@@ -426,15 +428,15 @@ static Status write_chunk(FillReceiver *receiver) {
     Status status =
         record_parse_trusted(slice_from(shared_bytes(raw), shared_len(raw)), &chunk, &(size_t){0});
     ASSERT(status == OK);
-    if (chunk.type == RECORD_FILL)
+    if (chunk.type == RECORD_SNAPSHOT)
         status = keep_state(receiver, chunk.payload);
     else if (must_wait(receiver->replica, &chunk))
         status = ERR_BUSY;
     else
-        status = group->ops->fill ? group->ops->fill->write(group, &chunk) : ERR_CORRUPT;
+        status = group->ops->snapshot ? group->ops->snapshot->write(group, &chunk) : ERR_CORRUPT;
     if (status != OK)
         return status;
-    if (chunk.type != RECORD_FILL)
+    if (chunk.type != RECORD_SNAPSHOT)
         group_share_charge(receiver->replica->journal, group, shared_len(raw));
     shared_unref(raw);
     receiver->written++;
@@ -444,7 +446,7 @@ static Status write_chunk(FillReceiver *receiver) {
 /* --- installing --- */
 
 /* Entries from the snapshot's index on were never committed, and no start may find them. */
-static void close_engine(FillReceiver *receiver) {
+static void close_engine(SnapshotReceiver *receiver) {
     Replica *replica = receiver->replica;
     receiver->phase = PHASE_INSTALLING;
     consensus_close(replica->engine);
@@ -457,15 +459,15 @@ static void close_engine(FillReceiver *receiver) {
         replica_cut(replica, receiver->index);
 }
 
-/* If the fill has erased, nobody here knows at which position the leader did. */
+/* If the snapshot transfer has erased, nobody here knows at which position the leader did. */
 static void raise_erased_position(const Replica *replica) {
     const JournalGroup *group = replica->group;
     Log *log = replica->journal->store->log;
     if (log_has_erased_since(log, group->id, 0))
-        log_note_eraser(log, group->id, group->ops->fill->position(group));
+        log_note_eraser(log, group->id, group->ops->snapshot->position(group));
 }
 
-static Status install(FillReceiver *receiver) {
+static Status install(SnapshotReceiver *receiver) {
     Replica *replica = receiver->replica;
     if (replica->written != replica->returned || replica->has_failed ||
         journal_health(replica->journal) == ERR_IO)
@@ -486,20 +488,21 @@ static Status install(FillReceiver *receiver) {
     replica->noted = replica->durable;
     if (replica_is_damaged(replica))
         replica_set_state(replica, STATE_NORMAL);
-    replica->group->fill_index = 0;
-    replica->fills.too_large = 0;
+    replica->group->snapshot_index = 0;
+    replica->snapshots.too_large = 0;
     raise_erased_position(replica);
-    if (!replica->group->ops->fill) /* the catalog: a start must know the streams that it made */
+    if (!replica->group->ops
+             ->snapshot) /* the catalog: a start must know the streams that it made */
         replica_write_state(replica, replica->durable, buf_slice(&receiver->state));
     buf_done(&receiver->state);
-    replica->journal->fills.running--;
+    replica->journal->snapshots.running--;
     receiver->phase = PHASE_SAVING;
     receiver->silent_ticks = 0;
     return OK;
 }
 
 /* The checkpoint is durable. Frees receiver. */
-static void finish(FillReceiver *receiver) {
+static void finish(SnapshotReceiver *receiver) {
     Replica *replica = receiver->replica;
     replica_log(replica, LOG_INFO_LEVEL,
                 receiver->is_healing ? "replica is repaired" : "snapshot transfer finished",
@@ -522,7 +525,7 @@ static void finish(FillReceiver *receiver) {
 }
 
 /* One chunk a turn. */
-static Status receive(FillReceiver *receiver) {
+static Status receive(SnapshotReceiver *receiver) {
     const JournalGroup *group = receiver->replica->group;
     if (receiver->received == 0) /* the first chunk shows whether the snapshot fits */
         return ERR_BUSY;
@@ -541,13 +544,13 @@ static Status receive(FillReceiver *receiver) {
 }
 
 static void on_task(Task *task) {
-    FillReceiver *receiver = CONTAINER_OF(task, FillReceiver, task);
+    SnapshotReceiver *receiver = CONTAINER_OF(task, SnapshotReceiver, task);
     Replica *replica = receiver->replica;
     Status status = receiver->phase == PHASE_RECEIVING ? receive(receiver) : OK;
     if (receiver->phase == PHASE_INSTALLING)
         status = install(receiver);
     if (status == ERR_AGAIN)
-        fill_receiver_wake(replica);
+        snapshot_receiver_wake(replica);
     if (status == OK || status == ERR_AGAIN || status == ERR_BUSY)
         return;
     replica_log(replica, LOG_ERROR, "snapshot does not fit the replica", "from=%.*s why=\"%s\"",
@@ -556,15 +559,15 @@ static void on_task(Task *task) {
         replica_diverged(replica, MAY_HAVE_OTHER_MESSAGES);
         return;
     }
-    replica->fills.is_worthless = true;
+    replica->snapshots.is_worthless = true;
     receiver->phase = PHASE_FAILED;
 }
 
 /* --- time --- */
 
-static void tick_saving(FillReceiver *receiver) {
+static void tick_saving(SnapshotReceiver *receiver) {
     Journal *journal = receiver->replica->journal;
-    if (!receiver->checkpoint) /* not at once: fills that end together share it */
+    if (!receiver->checkpoint) /* not at once: snapshot transfers that end together share it */
         receiver->checkpoint = journal_want_checkpoint(journal);
     else if (journal_has_checkpoint(journal, receiver->checkpoint))
         finish(receiver);
@@ -572,19 +575,19 @@ static void tick_saving(FillReceiver *receiver) {
         (void)journal_want_checkpoint(journal);
 }
 
-static bool is_source_lost(const FillReceiver *receiver) {
-    return receiver->silent_ticks >= FILL_SILENCE_TICKS ||
+static bool is_source_lost(const SnapshotReceiver *receiver) {
+    return receiver->silent_ticks >= SNAPSHOT_SILENCE_TICKS ||
            (receiver->silent_ticks >= ASK_TICKS &&
             replica_is_away(receiver->replica, receiver->source));
 }
 
-/* On a slow link the answer queues behind the chunks of other fills. A new attempt would discard
- * it, and put one more chunk into that queue. */
-static bool is_answer_due(const FillReceiver *receiver) {
+/* On a slow link the answer queues behind the chunks of other transfers. A new attempt would
+ * discard it, and put one more chunk into that queue. */
+static bool is_answer_due(const SnapshotReceiver *receiver) {
     return receiver->request && receiver->source && !receiver->was_refused;
 }
 
-static bool has_failed(const FillReceiver *receiver) {
+static bool has_failed(const SnapshotReceiver *receiver) {
     if (receiver->phase == PHASE_ASKING)
         return is_answer_due(receiver) ? is_source_lost(receiver)
                                        : receiver->silent_ticks >= ASK_TICKS;
@@ -592,12 +595,12 @@ static bool has_failed(const FillReceiver *receiver) {
         return !receiver->has_last && is_source_lost(receiver);
     if (receiver->phase == PHASE_NO_MEMORY)
         return receiver->silent_ticks >= (unsigned)NO_MEMORY_TICKS / 2
-                                             << receiver->replica->fills.too_large;
+                                             << receiver->replica->snapshots.too_large;
     return receiver->phase == PHASE_FAILED && receiver->silent_ticks >= ASK_TICKS;
 }
 
 static void on_tick(Timer *timer) {
-    FillReceiver *receiver = CONTAINER_OF(timer, FillReceiver, timer);
+    SnapshotReceiver *receiver = CONTAINER_OF(timer, SnapshotReceiver, timer);
     receiver->silent_ticks++;
     set_timer(receiver);
     if (has_failed(receiver)) {
@@ -611,5 +614,5 @@ static void on_tick(Timer *timer) {
     if (receiver->phase == PHASE_SAVING)
         tick_saving(receiver);
     else
-        fill_receiver_wake(receiver->replica);
+        snapshot_receiver_wake(receiver->replica);
 }

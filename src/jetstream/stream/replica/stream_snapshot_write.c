@@ -1,4 +1,5 @@
-/* The follower stores the chunks of a fill. Limits do not apply: the leader has applied them. */
+/* The follower stores the chunks of a snapshot. Limits do not apply: the leader has applied them.
+ */
 #include "base/bytes.h"
 #include "jetstream/index/packed.h"
 #include "jetstream/message/derived_markers.h"
@@ -8,7 +9,7 @@
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/object/write_receipts.h"
 #include "jetstream/stream/purge/purge_memo.h"
-#include "jetstream/stream/replica/stream_fill.h"
+#include "jetstream/stream/replica/stream_snapshot.h"
 #include "jetstream/stream/stream_erase.h"
 #include "jetstream/stream/stream_job.h"
 #include "jetstream/stream/stream_parts.h"
@@ -17,7 +18,7 @@
 
 enum { DROPS_PER_TURN = 4 * STREAM_DROPS_PER_TURN };
 
-Status stream_fill_reset(Stream *stream) {
+Status stream_snapshot_reset(Stream *stream) {
     StreamParts *parts = stream->parts;
     if (parts->build)
         return ERR_BUSY;
@@ -44,7 +45,7 @@ Status stream_fill_reset(Stream *stream) {
     return OK;
 }
 
-void stream_fill_settle(Stream *stream) {
+void stream_snapshot_settle(Stream *stream) {
     uint64_t seq;
     void *due_ns;
     for (size_t at = 0; map64_next(&stream->parts->expiry.given, &at, &seq, &due_ns);)
@@ -56,7 +57,7 @@ void stream_fill_settle(Stream *stream) {
 /* --- chunks --- */
 
 static Status remove_ranges(Stream *stream, const Record *chunk) {
-    const bool erases = chunk->flags & FILL_ERASES;
+    const bool erases = chunk->flags & SNAPSHOT_ERASES;
     Slice ranges = chunk->payload;
     const StreamState *state = &stream->state;
     unsigned left = DROPS_PER_TURN;
@@ -75,7 +76,7 @@ static Status remove_ranges(Stream *stream, const Record *chunk) {
             if (erases)
                 stream_erase_bytes(stream, seq);
             stream_drop(stream, seq, false);
-            journal_count_filled(stream->js->journal, 1);
+            journal_count_snapshot_messages(stream->js->journal, 1);
         }
     }
     return OK;
@@ -97,14 +98,14 @@ static bool has_same_history(const Stream *stream, const Record *chunk) {
 
 /* A replica that took itself for the only one may have stored messages on its own, so the leader
  * must have its last one. */
-bool stream_fill_fits(const JournalGroup *group, const Record *chunk) {
+bool stream_snapshot_fits(const JournalGroup *group, const Record *chunk) {
     const Stream *stream = (const Stream *)group;
     return chunk->type == RECORD_DELETE && has_same_history(stream, chunk) &&
            (!journal_is_only_replica(group) ||
             newest_kept(chunk) == msg_index_prev(stream->index, stream->state.last_seq));
 }
 
-Status stream_fill_write(JournalGroup *group, const Record *chunk) {
+Status stream_snapshot_write(JournalGroup *group, const Record *chunk) {
     Stream *stream = (Stream *)group;
     if (chunk->type == RECORD_DELETE)
         return has_same_history(stream, chunk) ? remove_ranges(stream, chunk) : ERR_CORRUPT;
@@ -113,14 +114,14 @@ Status stream_fill_write(JournalGroup *group, const Record *chunk) {
     /* A note that is held back would come after the rest of the snapshot. */
     if (journal_health(stream->js->journal) != OK || journal_is_paused(group))
         return ERR_BUSY;
-    journal_note(stream->js->journal, group, chunk, &(ProposalContext){.kind = PROPOSED_FILL},
+    journal_note(stream->js->journal, group, chunk, &(ProposalContext){.kind = PROPOSED_SNAPSHOT},
                  false);
     return OK;
 }
 
 /* --- messages --- */
 
-bool stream_fill_is_message(const Stream *stream, const Record *record) {
+bool stream_snapshot_is_message(const Stream *stream, const Record *record) {
     return record->type == RECORD_PUBLISH && !record->flags && record->subject.len &&
            record->group == stream->group.id &&
            record->headers.len + record->payload.len <= MSG_LEN_MASK;
@@ -178,16 +179,17 @@ static bool is_damaged_message(const Record *record) {
            record->payload.len == (record->index & MSG_LEN_MASK);
 }
 
-void stream_fill_apply(Stream *stream, const Record *note, LogPosition place) {
+void stream_snapshot_apply(Stream *stream, const Record *note, LogPosition place) {
     const uint64_t before = stream->state.messages;
     MovedScan scan;
     MovedMember member;
-    if (!stream->group.fill_index || bytes_get_u64(note->subject.ptr) != stream->state.last_seq)
+    if (!stream->group.snapshot_index || bytes_get_u64(note->subject.ptr) != stream->state.last_seq)
         return; /* the log refused one before it */
     moved_scan(&scan, note, place);
-    while (moved_next(&scan, false, &member) && member.seq > stream->state.last_seq &&
-           (stream_fill_is_message(stream, &member.record) || is_damaged_message(&member.record)))
+    while (
+        moved_next(&scan, false, &member) && member.seq > stream->state.last_seq &&
+        (stream_snapshot_is_message(stream, &member.record) || is_damaged_message(&member.record)))
         add_message(stream, &member);
     journal_count_work(stream->js->journal, stream->state.messages - before);
-    journal_count_filled(stream->js->journal, stream->state.messages - before);
+    journal_count_snapshot_messages(stream->js->journal, stream->state.messages - before);
 }

@@ -1,20 +1,21 @@
-/* The leader reads a stream for a fill. */
+/* The leader reads a stream for a snapshot. */
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "jetstream/index/packed.h"
-#include "jetstream/stream/replica/stream_fill.h"
 #include "jetstream/stream/replica/stream_repair.h"
+#include "jetstream/stream/replica/stream_snapshot.h"
 #include "jetstream/stream/stream_cursor.h"
 #include "store/log/log_traces.h"
 
 enum {
-    /* When more are removed before they are sent, the fill resumes with a newer snapshot. */
+    /* When more are removed before they are sent, the snapshot transfer resumes with a newer
+       snapshot. */
     REMOVED_MAX = 1024 * 1024,
     /* Messages of the follower that one chunk of removals covers. */
     KEPT_PER_CHUNK = 16 * 1024,
 };
 
-struct FillReader {
+struct ReplicaSnapshotReader {
     StreamCursor cursor;
     uint64_t position;
     uint64_t kept_dues; /* stream_repair_keep_dues, as of the snapshot */
@@ -29,10 +30,10 @@ struct FillReader {
     bool is_handed_out; /* messages holds the last chunk */
 };
 
-FillReader *stream_fill_open(JournalGroup *group, uint64_t position, Task *wake) {
+ReplicaSnapshotReader *stream_snapshot_open(JournalGroup *group, uint64_t position, Task *wake) {
     Stream *stream = (Stream *)group;
     const StreamState *state = &stream->state;
-    FillReader *reader = mem_zalloc(sizeof *reader);
+    ReplicaSnapshotReader *reader = mem_zalloc(sizeof *reader);
     stream_cursor_init(&reader->cursor, stream, wake, REMOVED_MAX);
     reader->position = position < state->last_seq ? position : state->last_seq;
     reader->kept_dues = stream_repair_keep_dues(stream);
@@ -48,14 +49,14 @@ FillReader *stream_fill_open(JournalGroup *group, uint64_t position, Task *wake)
     return reader;
 }
 
-void stream_fill_close(FillReader *reader) {
+void stream_snapshot_close(ReplicaSnapshotReader *reader) {
     stream_cursor_done(&reader->cursor);
     buf_done(&reader->ranges);
     moved_writer_done(&reader->messages);
     mem_free(reader);
 }
 
-static Record read_removals(FillReader *reader) {
+static Record read_removals(ReplicaSnapshotReader *reader) {
     buf_clear(&reader->ranges);
     for (unsigned n = 0; n < KEPT_PER_CHUNK && reader->sent < reader->position; n++) {
         uint64_t kept = stream_cursor_next(&reader->cursor);
@@ -70,13 +71,13 @@ static Record read_removals(FillReader *reader) {
     }
     reader->has_sent_removals = true;
     return (Record){.type = RECORD_DELETE,
-                    .flags = reader->has_erased ? FILL_ERASES : 0,
+                    .flags = reader->has_erased ? SNAPSHOT_ERASES : 0,
                     .time_ns = reader->newest_kept_ns,
                     .subject = slice_from(reader->newest_kept, sizeof reader->newest_kept),
                     .payload = buf_slice(&reader->ranges)};
 }
 
-void stream_fill_add(const Stream *stream, const StoredMsg *msg, MovedWriter *writer) {
+void stream_snapshot_add(const Stream *stream, const StoredMsg *msg, MovedWriter *writer) {
     const Record record = {.type = RECORD_PUBLISH,
                            .group = stream->group.id,
                            .time_ns = msg->time_ns,
@@ -87,7 +88,7 @@ void stream_fill_add(const Stream *stream, const StoredMsg *msg, MovedWriter *wr
 }
 
 /* The follower counts it as the leader does, and asks the other replicas for it. */
-static Status add_damaged(FillReader *reader, uint64_t seq) {
+static Status add_damaged(ReplicaSnapshotReader *reader, uint64_t seq) {
     Stream *stream = reader->cursor.stream;
     const MsgSlot *slot = msg_index_get(stream->index, seq);
     if (!slot)
@@ -107,7 +108,7 @@ static Status add_damaged(FillReader *reader, uint64_t seq) {
     return OK;
 }
 
-static Status add_messages(FillReader *reader) {
+static Status add_messages(ReplicaSnapshotReader *reader) {
     StreamCursor *cursor = &reader->cursor;
     size_t max = journal_chunk_bytes(cursor->stream->js->journal);
     uint64_t seq;
@@ -119,7 +120,7 @@ static Status add_messages(FillReader *reader) {
             break;
         }
         if (status == OK) {
-            stream_fill_add(cursor->stream, &msg, &reader->messages);
+            stream_snapshot_add(cursor->stream, &msg, &reader->messages);
             stored_msg_done(&msg);
         } else if (status == ERR_CORRUPT) {
             status = add_damaged(reader, seq);
@@ -131,7 +132,7 @@ static Status add_messages(FillReader *reader) {
     return reader->messages.count ? OK : ERR_NOT_FOUND;
 }
 
-Status stream_fill_read(FillReader *reader, Record *out_chunk) {
+Status stream_snapshot_read(ReplicaSnapshotReader *reader, Record *out_chunk) {
     if (reader->cursor.is_overrun)
         return ERR_FULL;
     if (reader->sent < reader->position || (reader->has_erased && !reader->has_sent_removals)) {

@@ -1,6 +1,6 @@
-/* The leader's side of a fill: it takes a snapshot between two entries and sends it, one chunk a
- * turn, as far as the follower has granted. It goes on with that when it loses the lead, unless its
- * disk hangs. */
+/* The leader's side of a transfer: it takes a snapshot between two entries and sends it, one chunk
+ * a turn, as far as the follower has granted. It goes on with that when it loses the lead, unless
+ * its disk hangs. */
 #include "base/mem.h"
 #include "io/clock.h"
 #include "journal/raft/replica_private.h"
@@ -9,58 +9,59 @@
 /* A follower that has asked so often tells a leader without a quorum what is committed. */
 enum { ASKS_BEFORE_COMMIT = 10 };
 /* A follower pings each second. One that is silent for so long may have restarted and forgotten the
- * fill, so the engine offers it a snapshot again. */
+ * snapshot transfer, so the engine offers it a snapshot again. */
 #define OFFER_AGAIN_NS ((uint64_t)2 * NS_PER_S)
 
-typedef struct FillSender {
+typedef struct SnapshotSender {
     Replica *replica;
     Task task;
     BulkWait wait;
     Timer silence;
     uint64_t heard_ns;
     uint64_t to, request, position;
-    uint64_t index_min;                         /* the snapshot waits until this entry is applied */
-    uint64_t snapshot, term, index, index_term; /* see MESSAGE_FILL_CHUNK; index 0: not taken yet */
+    uint64_t index_min; /* the snapshot waits until this entry is applied */
+    uint64_t snapshot, term, index,
+        index_term; /* see MESSAGE_SNAPSHOT_CHUNK; index 0: not taken yet */
     MemberList members;
-    FillReader *reader; /* NULL: all data was read */
+    ReplicaSnapshotReader *reader; /* NULL: all data was read */
     Buf state;
     size_t state_at;
-    Shared *chunks[FILL_WINDOW_CHUNKS_MAX]; /* numbers [acked, made) */
+    Shared *chunks[SNAPSHOT_WINDOW_CHUNKS_MAX]; /* numbers [acked, made) */
     uint64_t acked, sent, made, granted;
     bool has_last;
     unsigned asks;
-} FillSender;
+} SnapshotSender;
 
-static FillSender *find(const Replica *replica, uint64_t to) {
-    for (size_t i = 0; i < replica->fills.senders.len; i++)
-        if (replica->fills.senders.at[i]->to == to)
-            return replica->fills.senders.at[i];
+static SnapshotSender *find(const Replica *replica, uint64_t to) {
+    for (size_t i = 0; i < replica->snapshots.senders.len; i++)
+        if (replica->snapshots.senders.at[i]->to == to)
+            return replica->snapshots.senders.at[i];
     return NULL;
 }
 
-bool replica_is_filling(const Replica *replica, uint64_t member) {
-    const FillSender *sender = find(replica, member);
+bool replica_is_sending_snapshot(const Replica *replica, uint64_t member) {
+    const SnapshotSender *sender = find(replica, member);
     return sender && clock_mono_ns() - sender->heard_ns < OFFER_AGAIN_NS;
 }
 
-static void drop_chunks(FillSender *sender, uint64_t below) {
+static void drop_chunks(SnapshotSender *sender, uint64_t below) {
     for (; sender->acked < below; sender->acked++)
-        shared_unref(sender->chunks[sender->acked % FILL_WINDOW_CHUNKS_MAX]);
+        shared_unref(sender->chunks[sender->acked % SNAPSHOT_WINDOW_CHUNKS_MAX]);
 }
 
-static void close_reader(FillSender *sender) {
+static void close_reader(SnapshotSender *sender) {
     if (!sender->reader)
         return;
-    sender->replica->group->ops->fill->close(sender->reader);
-    (void)atomic_count_sub(&sender->replica->journal->store->fill_readers, 1);
+    sender->replica->group->ops->snapshot->close(sender->reader);
+    (void)atomic_count_sub(&sender->replica->journal->store->snapshot_readers, 1);
     sender->reader = NULL;
 }
 
-static void sender_free(FillSender *sender) {
-    ReplicaFills *fills = &sender->replica->fills;
-    for (size_t i = 0; i < fills->senders.len; i++)
-        if (fills->senders.at[i] == sender)
-            vec_remove_unordered(&fills->senders, i);
+static void sender_free(SnapshotSender *sender) {
+    ReplicaSnapshots *snapshots = &sender->replica->snapshots;
+    for (size_t i = 0; i < snapshots->senders.len; i++)
+        if (snapshots->senders.at[i] == sender)
+            vec_remove_unordered(&snapshots->senders, i);
     close_reader(sender);
     drop_chunks(sender, sender->made);
     task_cancel(&sender->task);
@@ -71,16 +72,16 @@ static void sender_free(FillSender *sender) {
     mem_free(sender);
 }
 
-void fill_senders_free(Replica *replica) {
-    while (replica->fills.senders.len)
-        sender_free(vec_pop(&replica->fills.senders));
-    vec_done(&replica->fills.senders);
+void snapshot_senders_free(Replica *replica) {
+    while (replica->snapshots.senders.len)
+        sender_free(vec_pop(&replica->snapshots.senders));
+    vec_done(&replica->snapshots.senders);
 }
 
-void fill_senders_wake(Replica *replica) {
-    for (size_t i = 0; i < replica->fills.senders.len; i++)
-        if (!replica->fills.senders.at[i]->index)
-            worker_run_next_turn(replica->journal->home, &replica->fills.senders.at[i]->task);
+void snapshot_senders_wake(Replica *replica) {
+    for (size_t i = 0; i < replica->snapshots.senders.len; i++)
+        if (!replica->snapshots.senders.at[i]->index)
+            worker_run_next_turn(replica->journal->home, &replica->snapshots.senders.at[i]->task);
 }
 
 /* --- sending --- */
@@ -92,12 +93,12 @@ static void reject(Replica *replica, uint64_t to, uint64_t request) {
                                       .hint = replica->leader,
                                       .term = replica->has_announced_lead ? replica->term : 0,
                                       .commit = replica->group->index_last};
-    replica_send_aside(replica, MESSAGE_FILL_CHUNK, message, NULL);
+    replica_send_aside(replica, MESSAGE_SNAPSHOT_CHUNK, message, NULL);
 }
 
 void replica_end_snapshots(Replica *replica) {
-    for (size_t i = replica->fills.senders.len; i-- > 0;) {
-        FillSender *sender = replica->fills.senders.at[i];
+    for (size_t i = replica->snapshots.senders.len; i-- > 0;) {
+        SnapshotSender *sender = replica->snapshots.senders.at[i];
         if (!sender->reader)
             continue;
         reject(replica, sender->to, sender->request);
@@ -105,7 +106,7 @@ void replica_end_snapshots(Replica *replica) {
     }
 }
 
-static void send(const FillSender *sender, Shared *chunk) {
+static void send(const SnapshotSender *sender, Shared *chunk) {
     const ConsensusMessage message = {
         .to = sender->to,
         .request = sender->request,
@@ -117,10 +118,10 @@ static void send(const FillSender *sender, Shared *chunk) {
         .index_term = sender->index_term,
         .members = {sender->members.at, sender->members.len},
     };
-    replica_send_aside(sender->replica, MESSAGE_FILL_CHUNK, message, chunk);
+    replica_send_aside(sender->replica, MESSAGE_SNAPSHOT_CHUNK, message, chunk);
 }
 
-static Status take_snapshot(FillSender *sender) {
+static Status take_snapshot(SnapshotSender *sender) {
     Replica *replica = sender->replica;
     JournalGroup *group = replica->group;
     if (!replica->is_leading || replica->term != sender->term)
@@ -131,53 +132,53 @@ static Status take_snapshot(FillSender *sender) {
     sender->index_term = replica->applied_term;
     replica_members_at(replica, sender->index, &sender->members);
     group->ops->give(group, &sender->state);
-    if (group->ops->fill) {
-        sender->reader = group->ops->fill->open(group, sender->position, &sender->task);
-        (void)atomic_count_add(&replica->journal->store->fill_readers, 1);
+    if (group->ops->snapshot) {
+        sender->reader = group->ops->snapshot->open(group, sender->position, &sender->task);
+        (void)atomic_count_add(&replica->journal->store->snapshot_readers, 1);
     }
     return OK;
 }
 
-static Status make_chunk(FillSender *sender) {
-    const FillOps *ops = sender->replica->group->ops->fill;
+static Status make_chunk(SnapshotSender *sender) {
+    const ReplicaSnapshotOps *ops = sender->replica->group->ops->snapshot;
     Record chunk;
     Status status = sender->reader ? ops->read(sender->reader, &chunk) : ERR_NOT_FOUND;
     if (status == ERR_NOT_FOUND) {
         Slice rest = slice_from_at(buf_slice(&sender->state), sender->state_at);
         size_t max = journal_chunk_bytes(sender->replica->journal);
         close_reader(sender);
-        chunk = (Record){.type = RECORD_FILL, .payload = slice_first(rest, max)};
+        chunk = (Record){.type = RECORD_SNAPSHOT, .payload = slice_first(rest, max)};
         sender->state_at += chunk.payload.len;
         sender->has_last = sender->state_at == sender->state.len;
     } else if (status != OK) {
         return status;
     }
-    sender->chunks[sender->made++ % FILL_WINDOW_CHUNKS_MAX] =
+    sender->chunks[sender->made++ % SNAPSHOT_WINDOW_CHUNKS_MAX] =
         replica_encode(sender->replica, &chunk);
     return OK;
 }
 
-static bool may_send(FillSender *sender) {
+static bool may_send(SnapshotSender *sender) {
     return !replica_has_bulk_lane(sender->replica, sender->to, true) ||
            bulk_may_send(sender->replica->journal, sender->to, &sender->wait);
 }
 
 static void on_turn(BulkWait *wait) {
-    FillSender *sender = CONTAINER_OF(wait, FillSender, wait);
+    SnapshotSender *sender = CONTAINER_OF(wait, SnapshotSender, wait);
     worker_run_next_turn(sender->replica->journal->home, &sender->task);
 }
 
 static void on_task(Task *task) {
-    FillSender *sender = CONTAINER_OF(task, FillSender, task);
+    SnapshotSender *sender = CONTAINER_OF(task, SnapshotSender, task);
     Status status = sender->index ? OK : take_snapshot(sender);
     if (status == OK && sender->sent == sender->made && !sender->has_last &&
-        sender->made < sender->granted && sender->made - sender->acked < FILL_WINDOW_CHUNKS_MAX)
+        sender->made < sender->granted && sender->made - sender->acked < SNAPSHOT_WINDOW_CHUNKS_MAX)
         status = make_chunk(sender);
     if (status != OK && status != ERR_AGAIN) {
         reject(sender->replica, sender->to, sender->request);
         sender_free(sender);
     } else if (sender->sent < sender->made && may_send(sender)) {
-        send(sender, sender->chunks[sender->sent % FILL_WINDOW_CHUNKS_MAX]);
+        send(sender, sender->chunks[sender->sent % SNAPSHOT_WINDOW_CHUNKS_MAX]);
         sender->sent++;
         worker_run_next_turn(sender->replica->journal->home, task);
     }
@@ -186,14 +187,14 @@ static void on_task(Task *task) {
 /* --- what the follower says --- */
 
 static void on_silence(Timer *timer) {
-    sender_free(CONTAINER_OF(timer, FillSender, silence));
+    sender_free(CONTAINER_OF(timer, SnapshotSender, silence));
 }
 
-static void on_heard(FillSender *sender) {
+static void on_heard(SnapshotSender *sender) {
     Worker *home = sender->replica->journal->home;
     sender->heard_ns = clock_mono_ns();
     timer_set(home, &sender->silence,
-              sender->heard_ns + (uint64_t)FILL_SILENCE_TICKS * REPLICA_TICK_MS * NS_PER_MS);
+              sender->heard_ns + (uint64_t)SNAPSHOT_SILENCE_TICKS * REPLICA_TICK_MS * NS_PER_MS);
     worker_run_next_turn(home, &sender->task);
 }
 
@@ -206,22 +207,22 @@ static bool is_member(const Replica *replica, uint64_t id) {
     return false;
 }
 
-static FillSender *sender_new(Replica *replica, const ConsensusMessage *ask) {
-    FillSender *sender = mem_alloc(sizeof *sender);
+static SnapshotSender *sender_new(Replica *replica, const ConsensusMessage *ask) {
+    SnapshotSender *sender = mem_alloc(sizeof *sender);
     uint64_t barrier = ask->is_forced ? replica_append_barrier(replica) : 0;
-    *sender = (FillSender){.replica = replica,
-                           .to = ask->from,
-                           .request = ask->request,
-                           .position = ask->hint,
-                           .index_min = barrier > ask->index ? barrier : ask->index,
-                           .snapshot = rand_u64(&replica->journal->home->rand),
-                           .term = replica->term,
-                           .granted = 1,
-                           .wait.wake = on_turn};
+    *sender = (SnapshotSender){.replica = replica,
+                               .to = ask->from,
+                               .request = ask->request,
+                               .position = ask->hint,
+                               .index_min = barrier > ask->index ? barrier : ask->index,
+                               .snapshot = rand_u64(&replica->journal->home->rand),
+                               .term = replica->term,
+                               .granted = 1,
+                               .wait.wake = on_turn};
     link_init(&sender->wait.link);
     task_init(&sender->task, on_task);
     timer_init(&sender->silence, on_silence);
-    vec_push(&replica->fills.senders, sender);
+    vec_push(&replica->snapshots.senders, sender);
     return sender;
 }
 
@@ -245,8 +246,8 @@ static bool can_serve(const Replica *replica, const ConsensusMessage *ask) {
            ask->index <= replica->group->index_last;
 }
 
-void fill_sender_on_ask(Replica *replica, const ConsensusMessage *ask) {
-    FillSender *sender = find(replica, ask->from);
+void snapshot_sender_on_ask(Replica *replica, const ConsensusMessage *ask) {
+    SnapshotSender *sender = find(replica, ask->from);
     if (sender && sender->request == ask->request) {
         if (++sender->asks == ASKS_BEFORE_COMMIT && !replica->has_failed)
             take_commit(replica, ask);
@@ -264,13 +265,13 @@ void fill_sender_on_ask(Replica *replica, const ConsensusMessage *ask) {
 
 /* The follower pings after a second without a chunk. It has room for one, and the next leader may
  * read faster. */
-static bool is_stuck(const FillSender *sender, const ConsensusMessage *ack) {
+static bool is_stuck(const SnapshotSender *sender, const ConsensusMessage *ack) {
     return ack->index && !sender->replica->is_leading && !sender->has_last &&
            ack->hint == sender->made && sender->made < sender->granted;
 }
 
-void fill_sender_on_ack(Replica *replica, const ConsensusMessage *ack) {
-    FillSender *sender = find(replica, ack->from);
+void snapshot_sender_on_ack(Replica *replica, const ConsensusMessage *ack) {
+    SnapshotSender *sender = find(replica, ack->from);
     if (!sender || sender->request != ack->request || ack->hint > sender->made ||
         is_stuck(sender, ack)) {
         if (!ack->is_forced)
@@ -295,7 +296,7 @@ void fill_sender_on_ack(Replica *replica, const ConsensusMessage *ack) {
 
 /* The first entry that the member lacks. A new leader knows nothing of a member that is away. */
 static uint64_t first_needed(const Replica *replica, const ConsensusProgress *member) {
-    const FillSender *sender = find(replica, member->replica);
+    const SnapshotSender *sender = find(replica, member->replica);
     if (sender && sender->index)
         return sender->index + 1;
     return member->durable ? member->durable + 1 : replica_tail_first(&replica->tail);

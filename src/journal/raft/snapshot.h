@@ -1,10 +1,10 @@
-/* A fill is Raft's InstallSnapshot; this is what a group does for it. A replica that lacks more
+/* This is what a group does for Raft's InstallSnapshot. A replica that lacks more
  * than the leader's log holds, or that is damaged, fetches a snapshot from the leader: first the
  * group's data, chunk by chunk, then the rest of its state (GroupOps.give and .take).
  *
- * The data replaces the old state in place. Meanwhile JournalGroup.fill_index is not 0, no entry is
- * applied, and nobody may read the group. Recovery replays nothing of a fill: checkpoints save its
- * progress, and a checkpoint makes its end durable. */
+ * The data replaces the old state in place. Meanwhile JournalGroup.snapshot_index is not 0, no
+ * entry is applied, and nobody may read the group. Recovery replays nothing of a snapshot transfer:
+ * checkpoints save its progress, and a checkpoint makes its end durable. */
 #pragma once
 
 #include "journal/journal.h"
@@ -13,24 +13,24 @@
  * log segments. */
 size_t journal_chunk_bytes(const Journal *journal);
 
-typedef struct FillReader FillReader;
+typedef struct ReplicaSnapshotReader ReplicaSnapshotReader;
 
-typedef struct FillOps {
+typedef struct ReplicaSnapshotOps {
     /* On the leader. */
 
     /* Opens a view of the data as it is now. position: what the follower's `position` returned. */
-    FillReader *(*open)(JournalGroup *group, uint64_t position, Task *wake);
-    /* Reads the next chunk, of any type but RECORD_FILL; borrowed until the next call.
+    ReplicaSnapshotReader *(*open)(JournalGroup *group, uint64_t position, Task *wake);
+    /* Reads the next chunk, of any type but RECORD_SNAPSHOT; borrowed until the next call.
      * ERR_NOT_FOUND: that was all. ERR_AGAIN: wake runs when there is more. Any other error ends
-     * the fill. */
-    Status (*read)(FillReader *reader, Record *out_chunk);
-    void (*close)(FillReader *reader);
+     * the snapshot transfer. */
+    Status (*read)(ReplicaSnapshotReader *reader, Record *out_chunk);
+    void (*close)(ReplicaSnapshotReader *reader);
 
     /* On the follower. ERR_BUSY from these and from GroupOps.take: nothing changed, ask later. */
 
     /* How far its data goes; 0: it has none. */
     uint64_t (*position)(const JournalGroup *group);
-    /* ERR_CORRUPT: its data has damage that only a fill from position 0 mends. */
+    /* ERR_CORRUPT: its data has damage that only a snapshot from position 0 mends. */
     Status (*check)(JournalGroup *group);
     /* False: the first chunk does not show that the snapshot continues its data. */
     bool (*fits)(const JournalGroup *group, const Record *chunk);
@@ -45,19 +45,21 @@ typedef struct FillOps {
     uint64_t (*digest)(const JournalGroup *group);
     /* Another replica called journal_tell. */
     void (*told)(JournalGroup *group, uint64_t from, const Record *record);
-} FillOps;
+} ReplicaSnapshotOps;
 
-/* A fill has stored or removed so many messages, which take memory until the next checkpoint. */
-void journal_count_filled(Journal *journal, uint64_t messages);
+/* A snapshot has stored or removed so many messages, which take memory until the next checkpoint.
+ */
+void journal_count_snapshot_messages(Journal *journal, uint64_t messages);
 
-/* The log refused a note of FillOps.write: the fill resumes from the group's position. */
-void journal_fill_failed(JournalGroup *group);
+/* The log refused a note of ReplicaSnapshotOps.write: the snapshot transfer resumes from the
+ * group's position. */
+void journal_snapshot_failed(JournalGroup *group);
 
 /* Sends a record to another replica of the group, or with 0 to all. It may be lost or doubled. */
 void journal_tell(JournalGroup *group, uint64_t to, const Record *draft);
 
 /* The group's data is beyond repair here: the replica fetches all of it again. why: static. */
-void journal_refill(JournalGroup *group, const char *why);
+void journal_want_whole_snapshot(JournalGroup *group, const char *why);
 
 /* The replica neither votes nor leads, and waits for a snapshot. */
 bool journal_is_damaged(const JournalGroup *group);

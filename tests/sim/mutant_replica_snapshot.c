@@ -2,4 +2,4 @@
 #include "space_mutants.h"
 
 #define journal_health(journal) (space_mutation == KEEP_OLD_SNAPSHOT ? OK : journal_health(journal))
-#include "journal/raft/replica_fill.c"
+#include "journal/raft/replica_snapshot.c"
