@@ -20,7 +20,7 @@ static const AuthUser *open_user(const Credentials *credentials) {
 /* Whoever lists keys or a no_auth_user for the port has decided who may use it. */
 static bool is_open(const Credentials *credentials) {
     return open_user(credentials) && credentials->access_keys.len == 0 &&
-           !credentials->doors[AUTH_DOOR_S3].no_auth_user;
+           !credentials->listeners[AUTH_LISTENER_S3].no_auth_user;
 }
 
 static const AuthUser *token_user(const Credentials *credentials) {
@@ -39,9 +39,10 @@ static KeyHolder by_password(const Credentials *credentials, const AuthUser *use
     return (KeyHolder){.kind = KEY_SIGNS,
                        .secret = user->password,
                        .user = user,
-                       .is_unprotected = user == credentials->top.no_auth_user &&
-                                         user != credentials->doors[AUTH_DOOR_S3].no_auth_user &&
-                                         slice_equal(user->name, user->password)};
+                       .is_unprotected =
+                           user == credentials->top.no_auth_user &&
+                           user != credentials->listeners[AUTH_LISTENER_S3].no_auth_user &&
+                           slice_equal(user->name, user->password)};
 }
 
 KeyHolder access_key_find(const Credentials *credentials, Slice id) {
@@ -81,7 +82,7 @@ KeyHolder access_key_find_anonymous(const Credentials *credentials) {
     const AuthUser *user = credentials->trust ? NULL : auth_anonymous(credentials, AUTH_S3);
     if (!user || user == open_user(credentials))
         return unknown("the request is not signed, and there is no no_auth_user");
-    const bool is_of_s3 = user == credentials->doors[AUTH_DOOR_S3].no_auth_user;
+    const bool is_of_s3 = user == credentials->listeners[AUTH_LISTENER_S3].no_auth_user;
     return (KeyHolder){
         .kind = KEY_SIGNS, .user = user, .is_of_s3 = is_of_s3, .is_unprotected = !is_of_s3};
 }

@@ -32,18 +32,18 @@ static bool has_own(const Login *login) {
     return login->own.name.len > 0 || login->own.password.len > 0;
 }
 
-/* Leafnodes over WebSockets take only the no_auth_user of that door. */
+/* Leafnodes over WebSockets take only the no_auth_user of that listener. */
 static const Login *login_of(const Credentials *credentials, unsigned way) {
-    const Login *door = NULL;
+    const Login *listener = NULL;
     if (way & (AUTH_WEBSOCKET | AUTH_LEAFNODE_WEBSOCKET))
-        door = &credentials->doors[AUTH_DOOR_WEBSOCKET];
+        listener = &credentials->listeners[AUTH_LISTENER_WEBSOCKET];
     else if (way & (AUTH_MQTT | AUTH_MQTT_WEBSOCKET))
-        door = &credentials->doors[AUTH_DOOR_MQTT];
+        listener = &credentials->listeners[AUTH_LISTENER_MQTT];
     else if (way & AUTH_S3)
-        door = &credentials->doors[AUTH_DOOR_S3];
-    bool overrides =
-        door && (door->no_auth_user || (has_own(door) && way != AUTH_LEAFNODE_WEBSOCKET));
-    return overrides ? door : &credentials->top;
+        listener = &credentials->listeners[AUTH_LISTENER_S3];
+    bool overrides = listener && (listener->no_auth_user ||
+                                  (has_own(listener) && way != AUTH_LEAFNODE_WEBSOCKET));
+    return overrides ? listener : &credentials->top;
 }
 
 static bool replaces_table(const Credentials *credentials, const Login *login) {

@@ -54,13 +54,18 @@ typedef struct UserOptions {
     PermissionsOptions permissions;
 } UserOptions;
 
-/* The authorization block and no_auth_user of one door. A user, a token or a no_auth_user here
- * replaces all three of the top level for the clients of that door. */
-typedef struct DoorLogin {
+/* The authorization block and no_auth_user of one listener. A user, a token or a no_auth_user here
+ * replaces all three of the top level for the clients of that listener. */
+typedef struct ListenerLogin {
     Slice user, password, token, no_auth_user;
     double timeout_s; /* 0 = as at the top level */
-} DoorLogin;
-typedef enum AuthDoor { AUTH_DOOR_WEBSOCKET, AUTH_DOOR_MQTT, AUTH_DOOR_S3, AUTH_DOORS } AuthDoor;
+} ListenerLogin;
+typedef enum AuthListener {
+    AUTH_LISTENER_WEBSOCKET,
+    AUTH_LISTENER_MQTT,
+    AUTH_LISTENER_S3,
+    AUTH_LISTENERS
+} AuthListener;
 
 /* An entry of the S3 port's keys (access_key.h). It stands for a user of the table, or with
  * operators for a JWT. With neither it stands for the clients that need no user name: those of the
@@ -80,12 +85,12 @@ typedef struct AuthOptions {
     PermissionsOptions default_permissions; /* of users without own ones */
     const CalloutOptions *callout;          /* NULL = the table decides who comes in */
     Trust *trust; /* NULL = no operators; referenced. With it, only JWTs count */
-    DoorLogin doors[AUTH_DOORS];
+    ListenerLogin listeners[AUTH_LISTENERS];
     const AccessKey *access_keys;
     size_t access_key_count;
     const Slice *proxies; /* public keys of trusted proxies */
     size_t proxy_count;
-    bool needs_proxy;    /* proxy_required of the token and of the doors' own logins */
+    bool needs_proxy;    /* proxy_required of the token and of the listeners' own logins */
     size_t open_account; /* of those who come in where no login is required */
 } AuthOptions;
 

@@ -222,7 +222,7 @@ static void others_decide_but_about_their_own_users(void **state) {
     credentials_free(credentials);
 }
 
-static void a_callout_alone_closes_the_door(void **state) {
+static void a_callout_alone_closes_the_listener(void **state) {
     (void)state;
     const CalloutOptions callout = {.issuer = LIT("AX")};
     AuthOptions options = {.callout = &callout};
@@ -328,7 +328,7 @@ int main(void) {
         cmocka_unit_test(a_name_alone_is_no_certificate),
         cmocka_unit_test(a_key_is_proven_by_a_signature),
         cmocka_unit_test(others_decide_but_about_their_own_users),
-        cmocka_unit_test(a_callout_alone_closes_the_door),
+        cmocka_unit_test(a_callout_alone_closes_the_listener),
         cmocka_unit_test(who_is_spared_is_who_comes_in),
         cmocka_unit_test(a_user_stays_the_same_while_secret_and_account_do),
     };

@@ -1,4 +1,4 @@
-/* CalloutCall: one request to the auth callout service, and its response. A door makes it when
+/* CalloutCall: one request to the auth callout service, and its response. A listener makes it when
  * auth_check says AUTH_ASK_CALLOUT. Before it is sent and after it is done, it may go by mail. */
 #pragma once
 

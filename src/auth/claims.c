@@ -198,7 +198,7 @@ static Status read_grant(Slice json, int64_t limit, bool has_templates, Arena *a
         status = settle_permissions(&parts.grant, has_templates, arena, error);
     if (status == OK)
         status = read_sources(parts.sources, arena, &parts.grant.sources, error);
-    for (size_t i = 0; i < parts.type_count; i++) /* one that is not known opens no door */
+    for (size_t i = 0; i < parts.type_count; i++) /* one that is not known lets nobody in */
         parts.grant.connections |= auth_connection(parts.types[i]) | AUTH_ELSE;
     if (status == OK)
         *out = parts.grant;

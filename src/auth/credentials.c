@@ -77,7 +77,7 @@ static void keep_callout(Credentials *credentials, const CalloutOptions *from) {
 }
 
 static Status fill_login(Credentials *credentials, const AuthOptions *options,
-                         const DoorLogin *from, Buf *out_error, Login *login) {
+                         const ListenerLogin *from, Buf *out_error, Login *login) {
     static const PermissionsOptions none;
     if (from->no_auth_user.len &&
         !(login->no_auth_user = auth_find(credentials, from->no_auth_user))) {
@@ -145,7 +145,7 @@ static Status add_key(Credentials *credentials, const AccessKey *from, Buf *out_
 }
 
 static Status fill(Credentials *credentials, const AuthOptions *options, Buf *out_error) {
-    const DoorLogin top = {.token = options->token, .no_auth_user = options->no_auth_user};
+    const ListenerLogin top = {.token = options->token, .no_auth_user = options->no_auth_user};
     credentials->arena = arena_new_small();
     credentials->anonymous.account = options->open_account;
     credentials->proxies =
@@ -161,9 +161,9 @@ static Status fill(Credentials *credentials, const AuthOptions *options, Buf *ou
     credentials->is_required =
         options->trust || options->callout || options->user_count > 0 || options->token.len > 0;
     Status status = fill_login(credentials, options, &top, out_error, &credentials->top);
-    for (size_t i = 0; i < AUTH_DOORS && status == OK; i++)
-        status =
-            fill_login(credentials, options, &options->doors[i], out_error, &credentials->doors[i]);
+    for (size_t i = 0; i < AUTH_LISTENERS && status == OK; i++)
+        status = fill_login(credentials, options, &options->listeners[i], out_error,
+                            &credentials->listeners[i]);
     for (size_t i = 0; i < options->access_key_count && status == OK; i++)
         status = add_key(credentials, &options->access_keys[i], out_error);
     return status;
@@ -202,7 +202,7 @@ void credentials_free(Credentials *credentials) {
     trust_unref(credentials->trust);
     arena_free(credentials->arena);
     done_user(&credentials->top.own);
-    for (size_t i = 0; i < AUTH_DOORS; i++)
-        done_user(&credentials->doors[i].own);
+    for (size_t i = 0; i < AUTH_LISTENERS; i++)
+        done_user(&credentials->listeners[i].own);
     mem_free(credentials);
 }

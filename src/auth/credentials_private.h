@@ -6,7 +6,7 @@
 #include "auth/callout.h"
 #include "base/map.h"
 
-/* What a door accepts beside the table of users, or in its place. */
+/* What a listener accepts beside the table of users, or in its place. */
 typedef struct Login {
     AuthUser own; /* a user, or without a name a token; all empty = the table decides */
     const AuthUser *no_auth_user;
@@ -17,7 +17,7 @@ struct Credentials {
     Map keys;        /* public key -> AuthUser, the same */
     Map access_keys; /* id -> AccessKey, in arena */
     AuthUser anonymous;
-    Login top, doors[AUTH_DOORS];
+    Login top, listeners[AUTH_LISTENERS];
     ClaimList proxies;      /* in arena */
     Trust *trust;           /* NULL = no operators */
     CalloutOptions callout; /* with an issuer, if there is one; texts in arena */

@@ -37,7 +37,7 @@ bool pages_serve(Pages *pages, Slice path, Page *page) {
         Row *row = &pages->rows.at[i];
         if (!slice_equal(row->path, path))
             continue;
-        row->requests += page->door != NULL;
+        row->requests += page->listener != NULL;
         page->status = 200;
         row->handler(page, row->cookie);
         return true;

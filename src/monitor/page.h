@@ -26,8 +26,8 @@ struct Page {
     bool is_compact, is_text, is_metrics;
     bool is_for_leader;       /* it failed as only the meta leader was asked: $SYS stays silent */
     bool is_failed;           /* a parameter was bad; the handler just returns */
-    void (*done)(Page *page); /* the door's: sends and frees */
-    void *door;               /* NULL: nobody has come for it, the server itself asks */
+    void (*done)(Page *page); /* the listener's: sends and frees */
+    void *listener;           /* NULL: nobody has come for it, the server itself asks */
 };
 
 Pages *pages_new(void);
@@ -36,9 +36,8 @@ void pages_free(Pages *pages);
 /* path as literal text that lives on: "/connz". */
 void pages_add(Pages *pages, Slice path, PageHandler *handler, void *cookie);
 
-/* Runs the page at path; false when there is none (404 is the door's). Counts what comes through a
- * door, by path.
- * Takes page when true. */
+/* Runs the page at path; false when there is none (404 is the listener's). Counts what comes
+ * through a listener, by path. Takes page when true. */
 bool pages_serve(Pages *pages, Slice path, Page *page);
 
 /* "/varz": 1,"/connz": 2 ... as a JSON object. */

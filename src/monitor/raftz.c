@@ -123,7 +123,7 @@ static void finish(Gather *gather) {
     Raftz *all = CONTAINER_OF(gather, Raftz, gather);
     Buf *out = &all->page->body;
 
-    if (!all->is_clustered && all->page->door) {
+    if (!all->is_clustered && all->page->listener) {
         page_fail(all->page, 404, "No Raft nodes registered");
     } else {
         buf_append_char(out, '{');

@@ -1,5 +1,6 @@
-/* Certificates: which ones the doors and remotes have, and when they end. 30 days before, 7 days
- * before and at the end the log says so; monitoring shows it all the time. On the main worker. */
+/* Certificates: which ones the listeners and remotes have, and when they end. 30 days before, 7
+ * days before and at the end the log says so; monitoring shows it all the time. On the main worker.
+ */
 #pragma once
 
 #include "base/buf.h"

@@ -119,7 +119,7 @@ static Status make_workers(Server *server) {
     return OK;
 }
 
-static Status open_doors(Server *server) {
+static Status open_listeners(Server *server) {
     const Options *options = server->options;
     AuthOptions auth;
     Buf error = {0};
@@ -157,7 +157,7 @@ static Status start(Server *server) {
         status = make_workers(server);
     if (status == OK)
 
-        status = open_doors(server);
+        status = open_listeners(server);
     if (status == OK)
         status = server_begin_store(server);
     return status;
@@ -250,7 +250,7 @@ static void stop(Server *server) {
         cluster_free(server->all[i]->cluster);
         clients_free(server->all[i]->clients);
     }
-    mqtt_door_free(server->mqtt);
+    mqtt_listener_free(server->mqtt);
     account_ask_free(server->directory_facts.ask);
     for (unsigned i = 0; server->all != NULL && i < server->main->count; i++)
         if (server->all[i]->bus != NULL)

@@ -348,7 +348,7 @@ void server_leave_cluster(Server *server) {
     tell_clients(server);
 }
 
-void server_close_cluster_door(Server *server) {
+void server_close_cluster_listener(Server *server) {
     listener_close(server->cluster_listener);
     listener_close(server->gateway_listener);
     server->cluster_listener = server->gateway_listener = NULL;

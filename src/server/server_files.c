@@ -68,7 +68,8 @@ static void append_ports(Buf *out, const Server *server) {
     if (server->websocket != NULL) {
         buf_append_lit(out, ",\"websocket\":[\"");
         append_url(out, options->websocket.tls.is_set ? "wss" : "ws",
-                   websocket_door_host(server->websocket), websocket_door_port(server->websocket));
+                   websocket_listener_host(server->websocket),
+                   websocket_listener_port(server->websocket));
         buf_append_lit(out, "\"]");
     }
     if (server->s3 != NULL) {

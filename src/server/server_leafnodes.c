@@ -1,4 +1,4 @@
-/* The door for leafnodes, and the servers this one is a leafnode of. */
+/* The listener for leafnodes, and the servers this one is a leafnode of. */
 #include <errno.h>
 
 #include "base/log.h"
@@ -164,7 +164,7 @@ void server_compare_leafnodes(const Server *server, Options *now, Buf *out_resta
     now->leafnodes.remote_count = 0;
 }
 
-void server_close_leafnode_door(Server *server) {
+void server_close_leafnode_listener(Server *server) {
     listener_close(server->leaf_listener);
     server->leaf_listener = NULL;
 }

@@ -1,4 +1,4 @@
-/* The door for MQTT. */
+/* The listener for MQTT. */
 #include "base/arith.h"
 #include "base/log.h"
 #include "io/clock.h"
@@ -21,7 +21,7 @@ static MqttSettings settings_of(const Server *server) {
     };
 }
 
-/* A reload frees the options; the door stays. */
+/* A reload frees the options; the listener stays. */
 static MqttFacts facts_of(Server *server) {
     const Options *options = server->options;
     const TextPairs *pairs = &options->default_domain;
@@ -42,7 +42,7 @@ static MqttFacts facts_of(Server *server) {
 
 void server_accept_mqtt(Server *server, int fd, ConnCodec *codec) {
     clients_accept_dialect(server->main->clients, codec ? &CLIENT_MQTT_WEBSOCKET : &CLIENT_MQTT, fd,
-                           codec, mqtt_door_dialect(server->mqtt));
+                           codec, mqtt_listener_dialect(server->mqtt));
 }
 
 static void on_accept(Listener *listener, int fd) {
@@ -65,7 +65,7 @@ Status server_open_mqtt(Server *server) {
     }
     const MqttFacts facts = facts_of(server);
     const MqttSettings settings = settings_of(server);
-    server->mqtt = mqtt_door_new(server->main, &facts, &settings);
+    server->mqtt = mqtt_listener_new(server->main, &facts, &settings);
     server->facts.mqtt_port = listener_port(server->mqtt_listener);
     LOG_INFO("Listening for MQTT clients on", "%s://%s:%u", options->tls.is_set ? "tls" : "mqtt",
              host, server->facts.mqtt_port);
@@ -75,10 +75,10 @@ Status server_open_mqtt(Server *server) {
 void server_configure_mqtt(Server *server, const Reloaded *reloaded) {
     const MqttSettings settings = settings_of(server);
     if (server->mqtt)
-        mqtt_door_reload(server->mqtt, &settings);
+        mqtt_listener_reload(server->mqtt, &settings);
 }
 
-void server_close_mqtt_door(Server *server) {
+void server_close_mqtt_listener(Server *server) {
     listener_close(server->mqtt_listener);
     server->mqtt_listener = NULL;
 }

@@ -6,9 +6,9 @@
 #include "cluster/peer_port.h"
 #include "front/client/clients.h"
 #include "front/http/http_server.h"
-#include "front/mqtt/mqtt_door.h"
+#include "front/mqtt/mqtt_listener.h"
 #include "front/s3/s3_port.h"
-#include "front/websocket/websocket_door.h"
+#include "front/websocket/websocket_listener.h"
 #include "io/listener.h"
 #include "io/offload.h"
 #include "io/signals.h"
@@ -54,11 +54,11 @@ struct Server {
     HashChecks *hash_checks;
     Signals *signals;
     Listener *listener;
-    WebSocketDoor *websocket; /* NULL: none */
-    MqttDoor *mqtt;           /* NULL: none */
-    Listener *mqtt_listener;  /* NULL: none */
-    S3Port *s3;               /* NULL: none */
-    Listener *leaf_listener;  /* NULL: none */
+    WebSocketListener *websocket; /* NULL: none */
+    MqttListener *mqtt;           /* NULL: none */
+    Listener *mqtt_listener;      /* NULL: none */
+    S3Port *s3;                   /* NULL: none */
+    Listener *leaf_listener;      /* NULL: none */
     LeafFacts leaf_facts;
     Listener *cluster_listener, *gateway_listener; /* NULL: none */
     ClusterFacts cluster_facts;
@@ -216,8 +216,8 @@ void server_configure_buckets(Server *server);
 void server_stop_buckets(Server *server);
 void server_end_buckets(Server *server);
 
-/* server_tls.c: the doors of the main worker take the certificates of options. Monitoring
- * reads the files again; when that fails, no door has changed. */
+/* server_tls.c: the listeners of the main worker take the certificates of options. Monitoring
+ * reads the files again; when that fails, no listener has changed. */
 MUST_CHECK Status server_renew_certificates(Server *server, const Options *options, Buf *out_error);
 /* Before a connection uses the TLS contexts of options. */
 void server_check_peers(Server *server, const Options *options);
@@ -251,7 +251,7 @@ MUST_CHECK Status server_open_mqtt(Server *server);
 void server_accept_mqtt(Server *server, int fd, ConnCodec *codec);
 /* By a reload, once the options are the server's. */
 void server_configure_mqtt(Server *server, const Reloaded *reloaded);
-void server_close_mqtt_door(Server *server);
+void server_close_mqtt_listener(Server *server);
 
 /* These three do for S3 what those above do for MQTT. */
 MUST_CHECK Status server_open_s3(Server *server);
@@ -268,7 +268,7 @@ MUST_CHECK Status server_configure_leafnodes(Server *server, const Options *opti
 void server_limit_leafnodes(Server *server, size_t account);
 void server_limit_all_leafnodes(Server *server);
 /* Stops accepting leafnodes; those that are connected stay. */
-void server_close_leafnode_door(Server *server);
+void server_close_leafnode_listener(Server *server);
 
 /* Listens for routes and gateways, where the options say so; after the clients were made.
  * Members are dialled by server_start_cluster, when the workers run. */
@@ -290,7 +290,7 @@ bool server_gather_urls(Server *server);
 /* Warns if clients are told an address that the certificate does not cover. */
 void server_check_advertised(const Server *server);
 /* Stops accepting other servers. */
-void server_close_cluster_door(Server *server);
+void server_close_cluster_listener(Server *server);
 
 /* Writes pid and ports files as the options say, removes those that are no longer wanted. */
 void server_write_files(Server *server);

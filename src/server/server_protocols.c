@@ -48,7 +48,7 @@ static void close_monitoring(Server *server) {
 }
 
 static void close_websocket(Server *server) {
-    websocket_door_close(server->websocket);
+    websocket_listener_close(server->websocket);
     server->websocket = NULL;
 }
 
@@ -56,17 +56,19 @@ static const Protocol PROTOCOLS[] = {
     {.listen = server_open_monitoring, .close = close_monitoring, .close_stage = CLOSE_AT_SHUTDOWN},
     {.listen = open_nats, .close = close_nats},
     {.listen = server_open_websocket, .close = close_websocket},
-    {.listen = server_open_mqtt, .reload = server_configure_mqtt, .close = server_close_mqtt_door},
+    {.listen = server_open_mqtt,
+     .reload = server_configure_mqtt,
+     .close = server_close_mqtt_listener},
     {.listen = server_open_s3, .reload = server_configure_s3, .close = server_close_s3_listener},
     {.open_links = server_open_cluster,
      .compare = server_compare_cluster,
      .reload = server_configure_cluster,
-     .close = server_close_cluster_door,
+     .close = server_close_cluster_listener,
      .close_stage = CLOSE_AT_SHUTDOWN},
     /* A reload configures leafnodes together with the clients, before the old options are freed. */
     {.open_links = server_open_leafnodes,
      .compare = server_compare_leafnodes,
-     .close = server_close_leafnode_door},
+     .close = server_close_leafnode_listener},
 };
 enum { PROTOCOL_COUNT = sizeof PROTOCOLS / sizeof PROTOCOLS[0] };
 

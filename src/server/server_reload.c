@@ -3,7 +3,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "io/process.h"
-#include "server/config/moved_doors.h"
+#include "server/config/moved_listeners.h"
 #include "server/log_sink.h"
 #include "server/server_private.h"
 
@@ -230,7 +230,7 @@ static void say_what_waits(Buf *restart, Buf *out) {
 /* Checks what depends on the running server. Options that need a restart keep their values. */
 static Status compare(Server *server, Options *now, Buf *restart, Buf *changed, Buf *error) {
     keep_ports(server, now);
-    Status status = moved_doors_check(server->options, now, error);
+    Status status = moved_listeners_check(server->options, now, error);
     if (status != OK)
         return status;
     options_compare(server->options, now, restart, changed);

@@ -1,5 +1,6 @@
 /* Opening JetStream's store takes as long as there is log to read: a thread of its own does it,
- * while the main thread answers /healthz and the doors are open, though nobody is let in yet. */
+ * while the main thread answers /healthz and the listeners are open, though nobody is let in yet.
+ */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,4 +1,5 @@
-/* TLS of the doors that the main worker has; clients and leafnodes get theirs with their options.
+/* TLS of the listeners that the main worker has; clients and leafnodes get theirs with their
+ * options.
  */
 #include "server/server_private.h"
 
@@ -12,7 +13,7 @@ Status server_renew_certificates(Server *server, const Options *options, Buf *ou
         tls_context_unref(open);
     }
     if (server->websocket)
-        websocket_door_set_tls(server->websocket, options->websocket.tls.context);
+        websocket_listener_set_tls(server->websocket, options->websocket.tls.context);
     return OK;
 }
 

@@ -30,7 +30,7 @@ static void add_address(void *cookie, Slice host) {
 }
 
 /* A port of 0 is closed. */
-static void add_door(UrlList *list, Slice host, uint16_t port, Slice advertise) {
+static void add_listener(UrlList *list, Slice host, uint16_t port, Slice advertise) {
     list->port = port;
     if (port == 0)
         return;
@@ -54,13 +54,13 @@ static void add_door(UrlList *list, Slice host, uint16_t port, Slice advertise) 
 static void add_own(const Server *server, unsigned kind, UrlList *list) {
     const Options *options = server->options;
     if (kind == CLIENT_URLS)
-        add_door(list, options->host, server->facts.port, options->client_advertise);
+        add_listener(list, options->host, server->facts.port, options->client_advertise);
     else if (kind == LEAFNODE_URLS)
-        add_door(list, options->leafnodes.host, server->facts.leaf_port,
-                 options->leafnodes.advertise);
+        add_listener(list, options->leafnodes.host, server->facts.leaf_port,
+                     options->leafnodes.advertise);
     else
-        add_door(list, options->websocket.host, server->facts.websocket_port,
-                 options->websocket.advertise);
+        add_listener(list, options->websocket.host, server->facts.websocket_port,
+                     options->websocket.advertise);
 }
 
 /* Moves them into the arena. */

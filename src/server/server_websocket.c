@@ -1,4 +1,4 @@
-/* The door for WebSockets. */
+/* The listener for WebSockets. */
 #include <errno.h>
 
 #include "base/log.h"
@@ -21,7 +21,7 @@ static void take(void *cookie, int fd, ConnCodec *codec, const WebSocketRequest 
             client_cookies_new(request->cookies, &server->options->websocket.cookies));
 }
 
-/* A reload frees the options; the door stays. */
+/* A reload frees the options; the listener stays. */
 static const Slice *keep_texts(Server *server, const TextList *list) {
     Slice *kept = arena_alloc(server->arena, (list->count + 1) * sizeof *kept);
     for (size_t i = 0; i < list->count; i++)
@@ -46,7 +46,7 @@ Status server_open_websocket(Server *server) {
     char reason[128];
     if (options->port == 0)
         return OK;
-    WebSocketDoorOptions door = {
+    WebSocketListenerOptions listener = {
         .host = arena_copy(server->arena, options->host).ptr,
         .port = (int)options->port,
         .is_compressed = options->is_compressed,
@@ -61,17 +61,18 @@ Status server_open_websocket(Server *server) {
                                     ? (uint64_t)options->handshake_timeout_ns
                                     : HANDSHAKE_TIMEOUT_NS,
     };
-    Status status = websocket_door_open(server->main, &door, take, server, &server->websocket);
+    Status status =
+        websocket_listener_open(server->main, &listener, take, server, &server->websocket);
     if (status != OK) {
         LOG_AT(LOG_FATAL, "Unable to listen for websocket connections:", "listen tcp %s:%d: %s",
-               door.host, door.port,
+               listener.host, listener.port,
                status == ERR_NOT_FOUND ? "no such host" : strerror_r(errno, reason, sizeof reason));
         return status;
     }
-    websocket_door_set_tls(server->websocket, options->tls.context);
-    server->facts.websocket_port = websocket_door_port(server->websocket);
+    websocket_listener_set_tls(server->websocket, options->tls.context);
+    server->facts.websocket_port = websocket_listener_port(server->websocket);
     LOG_INFO("Listening for websocket clients on", "%s://%s:%u", options->tls.is_set ? "wss" : "ws",
-             door.host, server->facts.websocket_port);
+             listener.host, server->facts.websocket_port);
     if (!options->tls.is_set)
         LOG_WARNING("Websocket not configured with TLS. DO NOT USE IN PRODUCTION!", "%s", "");
     return OK;

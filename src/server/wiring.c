@@ -129,11 +129,11 @@ void wiring_auth_options(const Options *options, AuthOptions *out) {
             options->authorization.callout.issuer.len ? &options->authorization.callout : NULL,
     };
     if (options->websocket.port != 0)
-        out->doors[AUTH_DOOR_WEBSOCKET] = options->websocket.login;
+        out->listeners[AUTH_LISTENER_WEBSOCKET] = options->websocket.login;
     if (options->mqtt.port != 0)
-        out->doors[AUTH_DOOR_MQTT] = options->mqtt.login;
+        out->listeners[AUTH_LISTENER_MQTT] = options->mqtt.login;
     if (options->s3.port != 0) {
-        out->doors[AUTH_DOOR_S3].no_auth_user = options->s3.no_auth_user;
+        out->listeners[AUTH_LISTENER_S3].no_auth_user = options->s3.no_auth_user;
         out->access_keys = options->s3.keys;
         out->access_key_count = options->s3.key_count;
     }

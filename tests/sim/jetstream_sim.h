@@ -1,4 +1,4 @@
-/* A server's streams without its doors: workers, bus, API, journal, log and checkpoints as they
+/* A server's streams without its listeners: workers, bus, API, journal, log and checkpoints as they
  * are, stepped in one thread, on a simulated disk and clock. */
 #pragma once
 

@@ -1,5 +1,5 @@
-/* Client: one connection of the client door, as a dialect (dialect.h) may use it. All of this runs
- * on the client's worker. */
+/* Client: one connection of the client listener, as a dialect (dialect.h) may use it. All of this
+ * runs on the client's worker. */
 #pragma once
 
 #include "auth/auth.h"

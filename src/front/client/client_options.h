@@ -1,4 +1,4 @@
-/* ClientOptions: everything the client door needs to know from the configuration. Plain data;
+/* ClientOptions: everything the client listener needs to know from the configuration. Plain data;
  * slices are borrowed for the call that takes it (each worker makes a copy). All of it may change
  * by reload except where noted. */
 #pragma once
@@ -23,7 +23,7 @@ typedef enum ClientListener {
     LISTENER_COUNT
 } ClientListener;
 
-/* TLS of one of the doors that clients come by. */
+/* TLS of one of the listeners that clients come by. */
 typedef struct ClientTls {
     TlsContext *context; /* whoever takes the options has a reference; NULL = no TLS */
     uint64_t timeout_ns;

@@ -222,7 +222,7 @@ bool client_start(Client *client, Slice early);
 /* No handshake came first: sends INFO. */
 void client_fall_back(Client *client);
 void client_on_handshake(Conn *conn, const char *why);
-/* After a reload: false when pinned_certs of its door no longer has its key. */
+/* After a reload: false when pinned_certs of its listener no longer has its key. */
 bool client_is_still_pinned(const Client *client);
 /* With verify_and_map: sets the user of claim from the certificate. False: it names no user. */
 bool client_map_certificate(const Client *client, AuthClaim *claim);

@@ -25,7 +25,7 @@ bool client_start(Client *client, Slice early) {
     const ClientOptions *options = client->clients->options;
     uint64_t now_ns = client->clients->home->now_ns;
     TlsContext *context = listener_tls(client)->context;
-    if (!client_is_still_pinned(client)) { /* a WebSocket, whose door did the handshake */
+    if (!client_is_still_pinned(client)) { /* a WebSocket, whose listener did the handshake */
         fail_handshake(client, TLS_NOT_PINNED);
         return false;
     }

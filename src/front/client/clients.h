@@ -1,5 +1,5 @@
-/* Clients: the client door. One Clients per worker (worker->clients), the main worker's too: that
- * one accepts, counts connections over all workers and remembers closed clients.
+/* Clients: the client listener. One Clients per worker (worker->clients), the main worker's too:
+ * that one accepts, counts connections over all workers and remembers closed clients.
  *
  * Set-up, before workers_start:  for every worker incl. the main one: worker->clients =
  * clients_new(...). Running: the listener's on_accept on the main worker calls

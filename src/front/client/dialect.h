@@ -1,5 +1,6 @@
-/* ClientDialect: a protocol other than NATS. The client door does its TLS, login, limits and
- * monitoring; the dialect reads and writes its packets. The door sends it no INFO, PING or -ERR. */
+/* ClientDialect: a protocol other than NATS. The client listener does its TLS, login, limits and
+ * monitoring; the dialect reads and writes its packets. The listener sends it no INFO, PING or
+ * -ERR. */
 #pragma once
 
 #include "bus/bus.h"
@@ -12,7 +13,7 @@ typedef struct DialectOps {
     PortOps port;
     /* As ConnOps.on_data. The dialect logs in with client_connect. */
     size_t (*on_data)(Client *client, Slice data);
-    /* The client has its user and account. The door sets no timer from now on. */
+    /* The client has its user and account. The listener sets no timer from now on. */
     void (*on_login)(Client *client);
     void (*on_timer)(Client *client); /* see client_set_timer */
     void (*on_drained)(Client *client);

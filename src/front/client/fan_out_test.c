@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "bus/bus.h"
-#include "front/client/door_rig.h"
+#include "front/client/listener_rig.h"
 
 enum {
     SUBS = 4000,
@@ -22,12 +22,12 @@ enum {
     PEERS_MAX = 1024,
 };
 
-static DoorRig rig;
+static ListenerRig rig;
 static Peer *peers[PEERS_MAX], *spares[PEERS_MAX];
 static size_t peer_count, spare_count;
 static Buf lines;
 
-/* The door hands a connection to the worker that has the fewest, so the others get spares. */
+/* The listener hands a connection to the worker that has the fewest, so the others get spares. */
 static Peer *peer_on(unsigned worker) {
     for (;;) {
         ClientsStats before, after;

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "front/client/connz.h"
-#include "front/client/door_rig.h"
+#include "front/client/listener_rig.h"
 #include "proto/json.h"
 #include "proto/subject.h"
 #include "rig/wrap.h"
@@ -33,7 +33,7 @@ WRAP(void, json_write_string, Buf *out, Slice text) {
     __real_json_write_string(out, text);
 }
 
-static DoorRig rig;
+static ListenerRig rig;
 static Peer *peer;
 static Pages *pages;
 static Page page;

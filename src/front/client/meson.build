@@ -54,19 +54,19 @@ foreach name : client_tests
   test(name, executable(name, name + '.c', dependencies: [client_dep, cmocka]), suite: 'unit')
 endforeach
 
-# Tests with a whole door and peers.
-door_tests = [
-  'door_test', 'door_auth_test', 'door_admin_test', 'fan_out_test',
+# Tests with a whole listener and peers.
+listener_tests = [
+  'client_listener_test', 'client_listener_auth_test', 'client_listener_admin_test', 'fan_out_test',
 ]
-foreach name : door_tests
-  test(name, executable(name, name + '.c', 'door_rig.c', dependencies: [client_dep, cmocka]), suite: 'unit')
+foreach name : listener_tests
+  test(name, executable(name, name + '.c', 'listener_rig.c', dependencies: [client_dep, cmocka]), suite: 'unit')
 endforeach
-test('listing_test', executable('listing_test', 'listing_test.c', 'door_rig.c',
+test('listing_test', executable('listing_test', 'listing_test.c', 'listener_rig.c',
   include_directories: include_directories('../../../tests'),
   link_args: ['-Wl,--wrap=subject_matches', '-Wl,--wrap=json_write_string', '-Wl,--wrap=worker_post',
               '-Wl,--wrap=account_index', '-Wl,--wrap=slice_compare'],
   dependencies: [client_dep, cmocka]), suite: 'unit')
-test('recheck_test', executable('recheck_test', 'recheck_test.c', 'door_rig.c',
+test('recheck_test', executable('recheck_test', 'recheck_test.c', 'listener_rig.c',
   include_directories: include_directories('../../../tests'),
   link_args: ['-Wl,--wrap=permissions_may_subscribe'],
   dependencies: [client_dep, cmocka]), suite: 'unit')

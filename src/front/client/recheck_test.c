@@ -10,7 +10,7 @@
 #include "auth/permissions.h"
 #include "base/log.h"
 #include "bus/bus.h"
-#include "front/client/door_rig.h"
+#include "front/client/listener_rig.h"
 #include "rig/wrap.h"
 
 enum {
@@ -21,7 +21,7 @@ enum {
     TURNS = 200, /* all is over by then */
 };
 
-static DoorRig rig;
+static ListenerRig rig;
 static UserOptions users[2];
 static Peer *ann;
 static Worker *home; /* of ann */

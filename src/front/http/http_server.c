@@ -271,7 +271,7 @@ static void keep_only_status(Page *page) {
 }
 
 static void page_done(Page *page) {
-    HttpConn *http = page->door;
+    HttpConn *http = page->listener;
     if (http->is_closed) {
         forget_page(http);
         http_free(http);
@@ -291,7 +291,7 @@ static void refuse(HttpConn *http, unsigned status) {
 static void serve_page(HttpConn *http, Slice path, Slice query) {
     HttpServer *server = http->server;
     Page *page = mem_zalloc(sizeof *page);
-    *page = (Page){.home = server->home, .query = query, .done = page_done, .door = http};
+    *page = (Page){.home = server->home, .query = query, .done = page_done, .listener = http};
     http->page = page;
     timer_cancel(server->home, &http->deadline);
     conn_pause_reading(&http->conn, PAUSE_REQUEST);

@@ -3,13 +3,13 @@
 #pragma once
 
 #include "front/mqtt/layout.h"
-#include "front/mqtt/mqtt_door.h"
+#include "front/mqtt/mqtt_listener.h"
 #include "jetstream/client/requests.h"
 
 typedef struct Session Session;
 typedef struct Sweeper Sweeper;
 
-/* The door's part of one worker. */
+/* The listener's part of one worker. */
 typedef struct Brokers {
     Worker *home;
     struct Brokers *all; /* by worker index; only for mailing */

@@ -3,7 +3,7 @@ mqtt_sources = files(
   'durables.c',
   'inbound.c',
   'mqtt_client.c',
-  'mqtt_door.c',
+  'mqtt_listener.c',
   'outbound.c',
   'retained.c',
   'scan.c',
@@ -18,6 +18,6 @@ mqtt_lib = static_library('mqtt', mqtt_sources, include_directories: inc, depend
 mqtt_dep = declare_dependency(link_with: mqtt_lib, include_directories: inc, dependencies: [client_dep])
 
 test('session_turns_test', executable('session_turns_test', 'session_turns_test.c',
-  '../client/door_rig.c', include_directories: include_directories('../../../tests'),
+  '../client/listener_rig.c', include_directories: include_directories('../../../tests'),
   link_args: ['-Wl,--wrap=json_write_string,--wrap=sub_remove,--wrap=map_get,--wrap=json_read'],
   dependencies: [mqtt_dep, cmocka]), suite: 'unit')

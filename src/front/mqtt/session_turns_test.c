@@ -10,7 +10,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "front/client/door_rig.h"
+#include "front/client/listener_rig.h"
 #include "front/mqtt/session.h"
 #include "proto/base64.h"
 #include "proto/json.h"
@@ -21,8 +21,8 @@ enum { FILTERS = 30000, MOST_PER_TURN = 10000 };
 #define CONNACK_NEW     LIT("\x20\2\0\0")
 #define CONNACK_RESUMED LIT("\x20\2\1\0")
 
-static DoorRig rig;
-static MqttDoor *door;
+static ListenerRig rig;
+static MqttListener *listener;
 static Port jetstream;
 static UserOptions user;
 static Buf record;
@@ -83,9 +83,9 @@ static int set_up(void **state) {
     rig.auth.user_count = 1;
     rig.options.listener_auth_timeout_ns[LISTENER_MQTT] = INT64_MAX;
     rig_open(&rig);
-    door = mqtt_door_new(rig.all[RIG_WORKERS],
-                         &(MqttFacts){.server_name = LIT("name"), .api_timeout_ns = INT64_MAX},
-                         &(MqttSettings){.ack_wait_ns = INT64_MAX, .max_ack_pending = 1024});
+    listener = mqtt_listener_new(
+        rig.all[RIG_WORKERS], &(MqttFacts){.server_name = LIT("name"), .api_timeout_ns = INT64_MAX},
+        &(MqttSettings){.ack_wait_ns = INT64_MAX, .max_ack_pending = 1024});
     jetstream = (Port){.ops = &ops, .home = session_home(rig.all[0], LIT("c"))};
     (void)sub_add(account(), &jetstream, LIT("$JS.API.>"), (Slice){0}, (Slice){0}, false);
     (void)sub_add(account(), &jetstream, LIT(SESSIONS_PREFIX ">"), (Slice){0}, (Slice){0}, false);
@@ -93,7 +93,7 @@ static int set_up(void **state) {
 }
 
 static int tear_down(void **state) {
-    mqtt_door_free(door);
+    mqtt_listener_free(listener);
     rig_close(&rig);
     buf_done(&record);
     return 0;
@@ -145,7 +145,7 @@ static void expect(Peer *peer, Slice bytes) {
 static Peer *begin_connect(void) {
     int fds[2];
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds), 0);
-    clients_accept_dialect(rig.main, &CLIENT_MQTT, fds[0], NULL, mqtt_door_dialect(door));
+    clients_accept_dialect(rig.main, &CLIENT_MQTT, fds[0], NULL, mqtt_listener_dialect(listener));
     Peer *peer = mem_zalloc(sizeof *peer);
     *peer = (Peer){.rig = &rig, .fd = fds[1]};
     send_packet(peer, 0x10, LIT("\0\4MQTT\4\xc0\0\0\0\1c\0\1u\0\2pw"));

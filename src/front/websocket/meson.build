@@ -1,4 +1,4 @@
-websocket_sources = files('origin.c', 'websocket_codec.c', 'websocket_door.c')
+websocket_sources = files('origin.c', 'websocket_codec.c', 'websocket_listener.c')
 websocket_lib = static_library(
   'websocket',
   websocket_sources,

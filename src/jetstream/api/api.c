@@ -65,17 +65,17 @@ static void set_enabled(ApiPort *port, bool is_enabled) {
     const struct {
         uint16_t cookie;
         Slice prefix;
-    } doors[] = {{ON_ACK, API_ACK_PREFIX},
-                 {ON_FLOW, API_FLOW_PREFIX},
-                 {ON_DOMAIN, buf_slice(&port->api->domain)}};
+    } entrances[] = {{ON_ACK, API_ACK_PREFIX},
+                     {ON_FLOW, API_FLOW_PREFIX},
+                     {ON_DOMAIN, buf_slice(&port->api->domain)}};
 
     port->is_enabled = is_enabled;
-    for (size_t i = 0; i < sizeof doors / sizeof doors[0]; i++) {
-        Sub **sub = &port->subs[doors[i].cookie];
-        bool is_open = doors[i].prefix.len > 0 &&
-                       (is_enabled || (port->index == 1 && doors[i].cookie == ON_DOMAIN));
+    for (size_t i = 0; i < sizeof entrances / sizeof entrances[0]; i++) {
+        Sub **sub = &port->subs[entrances[i].cookie];
+        bool is_open = entrances[i].prefix.len > 0 &&
+                       (is_enabled || (port->index == 1 && entrances[i].cookie == ON_DOMAIN));
         if (is_open && !*sub) {
-            *sub = subscribe(port, doors[i].prefix, doors[i].cookie);
+            *sub = subscribe(port, entrances[i].prefix, entrances[i].cookie);
         } else if (!is_open && *sub) {
             sub_remove(*sub);
             *sub = NULL;
@@ -155,10 +155,10 @@ static inline const Message *check_rights(const ApiPort *port, size_t prefix_len
     return extensions_check_request(port->account, message->subject, message);
 }
 
-static void enter(ApiPort *port, uint16_t door, const Message *message) {
+static void enter(ApiPort *port, uint16_t entrance, const Message *message) {
     Message plain;
 
-    switch (door) {
+    switch (entrance) {
     case ON_ACK:
         consumer_route_ack(port, message);
         break;
@@ -185,28 +185,28 @@ static void enter(ApiPort *port, uint16_t door, const Message *message) {
 }
 
 /* The message is one that all servers of the cluster get. */
-static bool is_ours(const ApiPort *port, const Sub *door, Slice subject) {
-    Slice tail = slice_from_at(subject, sub_subject(door).len - 1);
-    return shared_request_is_ours(port, door->cookie == ON_ACK ? consumer_route_ack_stream(tail)
-                                        : door->cookie == ON_FLOW
+static bool is_ours(const ApiPort *port, const Sub *entrance, Slice subject) {
+    Slice tail = slice_from_at(subject, sub_subject(entrance).len - 1);
+    return shared_request_is_ours(port, entrance->cookie == ON_ACK ? consumer_route_ack_stream(tail)
+                                        : entrance->cookie == ON_FLOW
                                             ? consumer_route_flow_stream(tail)
                                             : shared_request_stream(port, tail));
 }
 
-static void enter_shared(ApiPort *port, const Sub *door, const Message *message) {
-    if (is_ours(port, door, message->subject))
-        enter(port, door->cookie, message);
-    else if (door->cookie == ON_DOMAIN)
+static void enter_shared(ApiPort *port, const Sub *entrance, const Message *message) {
+    if (is_ours(port, entrance, message->subject))
+        enter(port, entrance->cookie, message);
+    else if (entrance->cookie == ON_DOMAIN)
         domain_on_request_of_others(port, message);
 }
 
 /* Whoever asks the server something chooses where the answer goes, and no permission covers that
  * subject. So the server takes nothing for a request that it has sent itself: a consumer's message,
  * whose subject is even another than the one it went to, or an answer. */
-static bool is_echo(const Sub *door, const Message *message) {
+static bool is_echo(const Sub *entrance, const Message *message) {
     if (slice_starts_with(message->reply, API_ACK_PREFIX))
         return true;
-    if (door->cookie == ON_ACK || door->cookie == ON_FLOW)
+    if (entrance->cookie == ON_ACK || entrance->cookie == ON_FLOW)
         return false;
     return message->reply.len ? slice_starts_with(message->reply, API_FLOW_PREFIX) : !message->from;
 }
@@ -244,9 +244,10 @@ void api_on_relayed(JetStream *js, Account *account, const Message *message, Sli
         return;
     js->api->relay_origin = any_server_in(js, cluster);
     for (size_t i = 0; i < PREFIX_COUNT; i++) {
-        const Sub *door = port->subs[i];
-        if (door && subject_matches(sub_subject(door), message->subject) && !is_echo(door, message))
-            enter_shared(port, door, message);
+        const Sub *entrance = port->subs[i];
+        if (entrance && subject_matches(sub_subject(entrance), message->subject) &&
+            !is_echo(entrance, message))
+            enter_shared(port, entrance, message);
     }
     js->api->relay_origin = 0;
 }

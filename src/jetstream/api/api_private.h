@@ -1,4 +1,4 @@
-/* The doors of the API on one worker, and what the files of api/ share. */
+/* The subscriptions of the API on one worker, and what the files of api/ share. */
 #pragma once
 
 #include "jetstream/api/api.h"

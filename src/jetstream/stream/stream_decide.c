@@ -129,7 +129,7 @@ static ApiError check_expected(const PubCase *pub, PubVerdict *verdict) {
     return API_OK;
 }
 
-/* What was not found good at the door is refused, in the order it came in. */
+/* What was not found good on arrival is refused, in the order it came in. */
 static unsigned check_schedule(const PubCase *pub) {
     const Record *message = pub->message;
     if (pub->ask->schedule.len && !(message->flags & RECORD_SCHEDULED)) {
@@ -427,7 +427,7 @@ bool stream_is_subject_full(Stream *stream, Slice subject) {
     return entry && entry->count >= SUBJECT_MESSAGES_MAX;
 }
 
-/* What depends on more than this stream's entries can only be refused at the door. */
+/* What depends on more than this stream's entries can only be refused on arrival. */
 static ApiError check_server(Stream *stream, const Record *entry) {
     Status health = stream_is_file(stream) ? journal_shown_health(stream->js->journal) : OK;
     const bool is_delete = entry && record_is_delete(entry);

@@ -170,9 +170,9 @@ void options_note_odd_operator(Options *options);
 void options_note_odd_ocsp(Options *options);
 /* options_callout.c has these. */
 DirectiveHandler read_callout;
-/* options_logins.c has these. read_door_login reads a door's authorization block into a
- * DoorLogin. */
-DirectiveHandler read_door_login, read_proxies;
+/* options_logins.c has these. read_listener_login reads a listener's authorization block into a
+ * ListenerLogin. */
+DirectiveHandler read_listener_login, read_proxies;
 /* Notes the parts of logins that have no effect, as in nats-server. After the command line. */
 void options_note_odd_logins(Options *options);
 /* False without a key, after an error was noted unless it is just empty. whose: "a user". */

@@ -9,7 +9,7 @@ options_sources = files(
   'example.c',
   'feature_flags.c',
   'import_grants.c',
-  'moved_doors.c',
+  'moved_listeners.c',
   'odd_texts.c',
   'options.c',
   'options_accounts.c',

@@ -249,7 +249,7 @@ static bool is_plain(Slice secret) {
 }
 
 /* The ways to connect by which a certificate names a user. Over a WebSocket there is a certificate
- * only if that door asks for one. */
+ * only if that listener asks for one. */
 static unsigned mapped_ways(const Options *options) {
     const LeafOptions *leafnodes = &options->leafnodes;
     const TlsOptions *web = &options->websocket.tls;
@@ -266,8 +266,8 @@ static unsigned mapped_ways(const Options *options) {
     return ways;
 }
 
-/* A user without a password needs a certificate at every door, as soon as one door that it may use
- * asks for it. */
+/* A user without a password needs a certificate at every listener, as soon as one listener that it
+ * may use asks for it. */
 static void want_certificates(Options *options) {
     const unsigned mapped = mapped_ways(options);
     for (size_t i = 0; i < options->authorization.users.len; i++) {

@@ -119,7 +119,7 @@ typedef struct WebSocketServerOptions {
     bool is_without_tls, is_same_origin, is_compressed;
     TextList allowed_origins;
     TextPairs headers;
-    DoorLogin login;
+    ListenerLogin login;
     ClientCookies cookies;                          /* their names */
     int64_t handshake_timeout_ns, ping_interval_ns; /* 0 = default */
     TlsOptions tls;
@@ -129,7 +129,7 @@ typedef struct WebSocketServerOptions {
 typedef struct MqttOptions {
     Slice host, js_domain;
     int64_t port; /* -1 = any */
-    DoorLogin login;
+    ListenerLogin login;
     TlsOptions tls;
     int64_t ack_wait_ns, api_timeout_ns, inactive_threshold_ns, max_ack_pending, stream_replicas;
     bool has_memory_consumers, rejects_qos2, downgrades_qos2;
@@ -142,7 +142,7 @@ typedef enum TakeoverMode {
     TAKEOVER_OFF,     /* the start is empty */
 } TakeoverMode;
 
-/* Whether the certificates of doors are shown with a fresh word of their authority. */
+/* Whether the certificates of listeners are shown with a fresh word of their authority. */
 typedef struct OcspOptions {
     enum {
         OCSP_AUTO,   /* those that say that they must be */
@@ -353,9 +353,9 @@ MUST_CHECK Status options_check_callout(const Options *options, Buf *out_error);
 MUST_CHECK Status options_check_websocket(const Options *options, Buf *out_error);
 MUST_CHECK Status options_check_mqtt(const Options *options, Buf *out_error);
 MUST_CHECK Status options_check_s3(const Options *options, Buf *out_error);
-/* door: "websocket". */
-MUST_CHECK Status options_check_door_login(const Options *options, const DoorLogin *login,
-                                           const char *door, Buf *out_error);
+/* listener: "websocket". */
+MUST_CHECK Status options_check_listener_login(const Options *options, const ListenerLogin *login,
+                                               const char *listener, Buf *out_error);
 /* Part of building, when all users and accounts are known. */
 void options_resolve_callout(Options *options);
 

@@ -1,18 +1,18 @@
-/* The logins of single doors, and trusted proxies. */
+/* The logins of single listeners, and trusted proxies. */
 #include "auth/nonce.h"
 #include "proto/conf_password.h"
 #include "server/config/directive.h"
 
 static const Directive login_rows[] = {
-    {"user|username", DIRECTIVE_USER, offsetof(DoorLogin, user)},
-    {"password|pass", DIRECTIVE_PASSWORD, offsetof(DoorLogin, password)},
-    {"token", DIRECTIVE_PASSWORD, offsetof(DoorLogin, token)},
-    {"timeout", DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(DoorLogin, timeout_s), 0, 0,
+    {"user|username", DIRECTIVE_USER, offsetof(ListenerLogin, user)},
+    {"password|pass", DIRECTIVE_PASSWORD, offsetof(ListenerLogin, password)},
+    {"token", DIRECTIVE_PASSWORD, offsetof(ListenerLogin, token)},
+    {"timeout", DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(ListenerLogin, timeout_s), 0, 0,
      read_auth_timeout},
 };
 
-void read_door_login(OptionsReader *reader, const ConfValue *value, void *target) {
-    const DoorLogin *login = target;
+void read_listener_login(OptionsReader *reader, const ConfValue *value, void *target) {
+    const ListenerLogin *login = target;
     size_t errors_before = reader->errors->len;
     directives_read(reader, DIRECTIVE_TABLE(login_rows), value, target);
     if (reader->errors->len == errors_before && login->password.len && !login->user.len &&
@@ -20,8 +20,8 @@ void read_door_login(OptionsReader *reader, const ConfValue *value, void *target
         reader_fail(reader, value, "a password without a user would let everybody in");
 }
 
-Status options_check_door_login(const Options *options, const DoorLogin *login, const char *door,
-                                Buf *out_error) {
+Status options_check_listener_login(const Options *options, const ListenerLogin *login,
+                                    const char *listener, Buf *out_error) {
     const AuthorizationOptions *auth = &options->authorization;
     const bool has_users = auth->users.len > 0 && auth->user.len == 0;
     bool is_known = login->no_auth_user.len == 0;
@@ -37,7 +37,7 @@ Status options_check_door_login(const Options *options, const DoorLogin *login, 
                 : "present, but users/nkeys are not defined");
     else if (has_users && (login->user.len || login->token.len))
         buf_printf(out_error, "%s authentication %s not compatible with presence of users/nkeys",
-                   door, login->user.len ? "username" : "token");
+                   listener, login->user.len ? "username" : "token");
     return out_error->len ? ERR_SYNTAX : OK;
 }
 

@@ -14,7 +14,7 @@ static const Directive rows[] = {
     ROW("host|net", TEXT, host, "MQTT.Host"),
     {"port", DIRECTIVE_INT, offsetof(MqttOptions, port), -1, 65535, NULL, "MQTT.Port", 0},
     READ("tls", read_tls, tls, NULL),
-    READ("authorization|authentication", read_door_login, login, NULL),
+    READ("authorization|authentication", read_listener_login, login, NULL),
     ROW("no_auth_user", TEXT, login.no_auth_user, NULL),
     ROW("ack_wait|ackwait", DURATION, ack_wait_ns, NULL),
     READ("max_ack_pending|max_pending|max_inflight", read_max_ack_pending, max_ack_pending, NULL,
@@ -71,7 +71,7 @@ Status options_check_mqtt(const Options *options, Buf *out_error) {
     if (options->server_name.len == 0 &&
         (options->cluster.port != 0 || gateway_names_others(&options->gateway)))
         buf_append_lit(out_error, "mqtt requires server name to be explicitly set");
-    else if (options_check_door_login(options, &mqtt->login, "mqtt", out_error) != OK)
+    else if (options_check_listener_login(options, &mqtt->login, "mqtt", out_error) != OK)
         return ERR_SYNTAX;
     else if (mqtt->ack_wait_ns < 0)
         buf_append_lit(out_error, "ack wait must be a positive value");

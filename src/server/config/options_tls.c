@@ -1,4 +1,4 @@
-/* The tls blocks, which several doors have. */
+/* The tls blocks, which several listeners have. */
 #include <openssl/ssl.h>
 
 #include "proto/timefmt.h"

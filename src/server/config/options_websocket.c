@@ -27,7 +27,7 @@ static const Directive rows[] = {
     {"tls", DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(WebSocketServerOptions, tls), 0, 0, read_tls,
      NULL, 0},
     {"authorization|authentication", DIRECTIVE_WHAT_HANDLER_SAYS,
-     offsetof(WebSocketServerOptions, login), 0, 0, read_door_login, NULL, 0},
+     offsetof(WebSocketServerOptions, login), 0, 0, read_listener_login, NULL, 0},
     ROW("no_auth_user", TEXT, login.no_auth_user, NULL),
     ROW("jwt_cookie", TEXT, cookies.jwt, NULL),
     ROW("user_cookie", TEXT, cookies.user, NULL),
@@ -105,6 +105,6 @@ Status options_check_websocket(const Options *options, Buf *out_error) {
                    "authentication via cookie \"%.*s\"",
                    SLICE_ARG(websocket->cookies.jwt));
     else
-        return options_check_door_login(options, &websocket->login, "websocket", out_error);
+        return options_check_listener_login(options, &websocket->login, "websocket", out_error);
     return ERR_SYNTAX;
 }

@@ -22,12 +22,12 @@ enum {
     RENEWAL_MS_MIN = 250,
 };
 
-/* Each certificate of each door has one staple. */
+/* Each certificate of each listener has one staple. */
 typedef struct Staple {
     OffloadJob job; /* first */
     Staples *staples;
     TlsContext *context; /* a reference */
-    const char *door;
+    const char *listener;
     size_t index; /* in context */
     TlsOwnCert own;
     Buf dir, path;         /* where it is stored; empty = nowhere */
@@ -165,11 +165,11 @@ static bool take_result(Staple *staple) {
         LOG_ERR("Bad OCSP status update for certificate", "'%s': %s, trying again in %s",
                 staple->own.file, buf_text(&staple->why), buf_text(&again));
     else if (status != TLS_OCSP_GOOD)
-        LOG_ERR("Received OCSP status for", "%s certificate '%s': %s", staple->door,
+        LOG_ERR("Received OCSP status for", "%s certificate '%s': %s", staple->listener,
                 staple->own.file, tls_ocsp_status_text(status));
     else
         LOG_INFO("Received OCSP status for", "%s certificate '%s': good, checking again in %s",
-                 staple->door, staple->own.file, buf_text(&again));
+                 staple->listener, staple->own.file, buf_text(&again));
     buf_done(&again);
     timer_set(staple->staples->home, &staple->timer, clock_mono_ns() + (uint64_t)again_ns);
     return staple->status != OK || status == TLS_OCSP_GOOD || !staple->ends_server;
@@ -211,7 +211,7 @@ static void add(Staples *staples, const Options *all, const TlsSection *section,
     staple->job = (OffloadJob){.run = run, .done = done, .home = staples->home};
     staple->staples = staples;
     staple->context = tls_context_ref(section->tls->context);
-    staple->door = section->kind;
+    staple->listener = section->kind;
     staple->index = index;
     staple->own = *own;
     if (all->jetstream.store_dir.len) {

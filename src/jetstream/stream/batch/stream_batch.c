@@ -279,7 +279,7 @@ static void commit(Stream *stream, OpenBatch *batch, bool is_marked, Slice reply
     buf_done(&members);
 }
 
-/* --- the door --- */
+/* --- on arrival --- */
 
 typedef enum CommitKind { COMMIT_NO, COMMIT_THIS, COMMIT_BEFORE, COMMIT_INVALID } CommitKind;
 

@@ -23,7 +23,7 @@ void schedules_free(Schedules *schedules);
 /* Nothing fires until schedules_arm. NULL-safe. */
 void schedules_stop(Schedules *schedules);
 
-/* At the door: what forbids the schedule that a message with Nats-Schedule asks for, or 0; then its
+/* On arrival: what forbids the schedule that a message with Nats-Schedule asks for, or 0; then its
  * entry must say RECORD_SCHEDULED, as patterns and zones are not looked at again. May read a zone
  * file, once. */
 unsigned schedules_check(Stream *stream, Slice subject, Slice headers);

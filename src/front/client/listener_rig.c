@@ -1,4 +1,4 @@
-#include "front/client/door_rig.h"
+#include "front/client/listener_rig.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -16,8 +16,8 @@
 #include "bus/bus.h"
 #include "io/clock.h"
 
-void rig_prepare(DoorRig *rig) {
-    *rig = (DoorRig){.options = client_options_default()};
+void rig_prepare(ListenerRig *rig) {
+    *rig = (ListenerRig){.options = client_options_default()};
     rig->options.server_id = LIT("ID");
     rig->options.server_name = LIT("name");
     rig->options.version = LIT("2.15.1");
@@ -28,11 +28,11 @@ void rig_prepare(DoorRig *rig) {
 }
 
 static void on_accept(Listener *listener, int fd) {
-    DoorRig *rig = listener_cookie(listener);
+    ListenerRig *rig = listener_cookie(listener);
     clients_accept(rig->main, fd);
 }
 
-void rig_open(DoorRig *rig) {
+void rig_open(ListenerRig *rig) {
     const Slice accounts[RIG_ACCOUNTS] = {LIT("$G"), LIT("$SYS"), LIT("A"), LIT("B")};
     assert_int_equal(workers_new(RIG_WORKERS, &rig->all), OK);
     rig->checks = hash_checks_new(rig->all[RIG_WORKERS], 1);
@@ -49,12 +49,12 @@ void rig_open(DoorRig *rig) {
         listener_open(rig->all[RIG_WORKERS], "127.0.0.1", -1, on_accept, rig, &rig->listener), OK);
 }
 
-void rig_step(DoorRig *rig) {
+void rig_step(ListenerRig *rig) {
     for (unsigned i = 0; i <= RIG_WORKERS; i++)
         worker_turn(rig->all[i], false);
 }
 
-void rig_close(DoorRig *rig) {
+void rig_close(ListenerRig *rig) {
     listener_close(rig->listener);
     hash_checks_stop(rig->checks);
     workers_drain(rig->all);
@@ -67,11 +67,11 @@ void rig_close(DoorRig *rig) {
 }
 
 void rig_on_done(void *cookie) {
-    DoorRig *rig = cookie;
+    ListenerRig *rig = cookie;
     rig->is_ended = true;
 }
 
-ClientsStats rig_stats(DoorRig *rig) {
+ClientsStats rig_stats(ListenerRig *rig) {
     ClientsStats sum = {0}, one;
     for (unsigned i = 0; i <= RIG_WORKERS; i++) {
         clients_stats(rig->all[i]->clients, &one);
@@ -89,7 +89,7 @@ void rig_check_deadline(uint64_t end, const char *condition, const char *file, i
         fail_msg("%s:%d: never came true: %s", file, line, condition);
 }
 
-Peer *peer_open(DoorRig *rig, Buf *info) {
+Peer *peer_open(ListenerRig *rig, Buf *info) {
     Peer *peer = mem_zalloc(sizeof *peer);
     struct sockaddr_in address = {.sin_family = AF_INET,
                                   .sin_port = htons(listener_port(rig->listener)),

@@ -1,4 +1,4 @@
-/* The door as its clients see it. */
+/* The listener as its clients see it. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -9,13 +9,13 @@
 
 #include "base/mem.h"
 #include "bus/bus.h"
-#include "front/client/door_rig.h"
+#include "front/client/listener_rig.h"
 #include "io/clock.h"
 
 #define CONNECT_QUIET "CONNECT {\"verbose\":false,\"pedantic\":false,\"headers\":true,"
 #define CONNECT_PLAIN "CONNECT {\"verbose\":false,\"pedantic\":false}\r\n"
 
-static Peer *plain_peer(DoorRig *rig) {
+static Peer *plain_peer(ListenerRig *rig) {
     Peer *peer = peer_open(rig, NULL);
     peer_send(peer, CONNECT_QUIET "\"no_responders\":true}\r\n");
     peer_expect_before_pong(peer, "");
@@ -24,7 +24,7 @@ static Peer *plain_peer(DoorRig *rig) {
 
 static void info_comes_first_and_again_after_the_first_ping(void **state) {
     (void)state;
-    DoorRig rig;
+    ListenerRig rig;
     Buf info = {0};
     rig_prepare(&rig);
     rig.options.jetstream = true;
@@ -75,7 +75,7 @@ static void every_refusal_has_its_words(void **state) {
          "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa",
          "-ERR 'maximum control line exceeded'\r\n"},
     };
-    DoorRig rig;
+    ListenerRig rig;
     rig_prepare(&rig);
     rig.options.max_payload = 1000;
     rig.options.max_control_line = 100;
@@ -114,7 +114,7 @@ static void refusals_that_keep_the_connection(void **state) {
         {"+OK\r\nINFO {}\r\n", ""},
         {"pInG \r\nPiNg\n", "PONG\r\nPONG\r\n"},
     };
-    DoorRig rig;
+    ListenerRig rig;
     rig_prepare(&rig);
     rig.options.max_subs = 2;
     rig.options.max_sub_tokens = 3;
@@ -130,7 +130,7 @@ static void refusals_that_keep_the_connection(void **state) {
 
 static void messages_go_where_they_are_wanted(void **state) {
     (void)state;
-    DoorRig rig;
+    ListenerRig rig;
     rig_prepare(&rig);
     rig_open(&rig);
     Peer *a = plain_peer(&rig), *b = plain_peer(&rig), *old = peer_open(&rig, NULL);
@@ -158,7 +158,7 @@ static void many_receivers_get_it_in_their_own_words(void **state) {
     (void)state;
     enum { PEERS = 12 };
     static const char *const sids[] = {"1", "5", "21", "1"}; /* the first three end alike */
-    DoorRig rig;
+    ListenerRig rig;
     rig_prepare(&rig);
     rig_open(&rig);
     Peer *sender = plain_peer(&rig), *peers[PEERS];
@@ -193,7 +193,7 @@ static void many_receivers_get_it_in_their_own_words(void **state) {
 
 static void queue_groups_get_each_message_once(void **state) {
     (void)state;
-    DoorRig rig;
+    ListenerRig rig;
     rig_prepare(&rig);
     rig_open(&rig);
     Peer *a = plain_peer(&rig), *b = plain_peer(&rig), *c = plain_peer(&rig);
@@ -233,7 +233,7 @@ static void append_session(Buf *out) {
 static void pieces_of_any_size_give_the_same(void **state) {
     (void)state;
     static const size_t steps[] = {65536, 1, 7, 1000};
-    DoorRig rig;
+    ListenerRig rig;
     Buf session = {0}, first = {0};
     rig_prepare(&rig);
     rig_open(&rig);
@@ -257,7 +257,7 @@ static void pieces_of_any_size_give_the_same(void **state) {
 static void large_payloads_reach_all_workers_unharmed(void **state) {
     (void)state;
     enum { SIZE = 700000 };
-    DoorRig rig;
+    ListenerRig rig;
     Buf message = {0}, want = {0};
     rig_prepare(&rig);
     rig_open(&rig);
@@ -289,7 +289,7 @@ static void large_payloads_reach_all_workers_unharmed(void **state) {
 
 static void unsub_counts_since_the_subscription(void **state) {
     (void)state;
-    DoorRig rig;
+    ListenerRig rig;
     rig_prepare(&rig);
     rig_open(&rig);
     Peer *peer = plain_peer(&rig);
@@ -308,7 +308,7 @@ static void requesters_learn_that_nobody_answers(void **state) {
     (void)state;
     static const char *const unanswered = "HMSG _I.a 1 36 36\r\nNATS/1.0 503\r\nNats-Subject: "
                                           "help\r\n\r\n\r\n";
-    DoorRig rig;
+    ListenerRig rig;
     rig_prepare(&rig);
     rig_open(&rig);
     Peer *peer = plain_peer(&rig);
@@ -331,7 +331,7 @@ static void requesters_learn_that_nobody_answers(void **state) {
 
 static void a_second_connect_drops_subscriptions(void **state) {
     (void)state;
-    DoorRig rig;
+    ListenerRig rig;
     rig_prepare(&rig);
     rig_open(&rig);
     Peer *early = peer_open(&rig, NULL); /* the first one does not */
@@ -349,7 +349,7 @@ static void a_second_connect_drops_subscriptions(void **state) {
 
 static void the_connection_limit_counts_all_workers(void **state) {
     (void)state;
-    DoorRig rig;
+    ListenerRig rig;
     rig_prepare(&rig);
     rig.options.max_connections = 3;
     rig_open(&rig);
@@ -370,7 +370,7 @@ static void the_connection_limit_counts_all_workers(void **state) {
 
 static void clients_are_spread_over_workers(void **state) {
     (void)state;
-    DoorRig rig;
+    ListenerRig rig;
     Peer *peers[6];
     ClientsStats stats;
     rig_prepare(&rig);
@@ -388,7 +388,7 @@ static void clients_are_spread_over_workers(void **state) {
 
 static void silent_clients_are_pinged_and_then_closed(void **state) {
     (void)state;
-    DoorRig rig;
+    ListenerRig rig;
     rig_prepare(&rig);
     rig.options.ping_interval_ns = 20 * NS_PER_MS;
     rig.options.ping_max = 2;
@@ -402,7 +402,7 @@ static void silent_clients_are_pinged_and_then_closed(void **state) {
 
 static void who_answers_pings_gets_as_many_as_others(void **state) {
     enum { PINGS = 12 };
-    DoorRig rig;
+    ListenerRig rig;
     rig_prepare(&rig);
     rig.options.ping_interval_ns = 10 * NS_PER_MS;
     rig.options.ping_max = 1000;
@@ -436,7 +436,7 @@ static bool stream_is_congested(Port *port) {
 static void who_waits_for_a_stream_is_not_stale(void **state) {
     static const PortOps ops = {
         .kind = PORT_STREAM, .deliver = store_nothing, .is_congested = stream_is_congested};
-    DoorRig rig;
+    ListenerRig rig;
     Buf lines = {0};
     rig_prepare(&rig);
     rig.options.ping_interval_ns = 10 * NS_PER_MS;
@@ -471,7 +471,7 @@ static void who_waits_for_a_stream_is_not_stale(void **state) {
 
 static void a_slow_consumer_is_closed_and_others_live_on(void **state) {
     (void)state;
-    DoorRig rig;
+    ListenerRig rig;
     rig_prepare(&rig);
     rig.options.max_pending = 100 * 1024;
     rig.options.no_fast_producer_stall = true;
@@ -498,7 +498,7 @@ static void a_slow_consumer_is_closed_and_others_live_on(void **state) {
 
 static void a_fast_producer_waits_for_a_slow_consumer_but_not_for_ever(void **state) {
     (void)state;
-    DoorRig rig;
+    ListenerRig rig;
     rig_prepare(&rig);
     rig.options.max_pending = 64 * 1024 * 1024;
     rig_open(&rig);
@@ -522,7 +522,7 @@ static void a_fast_producer_waits_for_a_slow_consumer_but_not_for_ever(void **st
     rig_close(&rig);
 }
 
-static uint64_t subs_in_bus(const DoorRig *rig) {
+static uint64_t subs_in_bus(const ListenerRig *rig) {
     uint64_t count = 0;
     for (unsigned i = 0; i < RIG_WORKERS; i++) {
         BusStats stats;
@@ -533,14 +533,14 @@ static uint64_t subs_in_bus(const DoorRig *rig) {
 }
 
 /* Since the last call, which was one step ago. */
-static bool has_come_to(const DoorRig *rig, uint64_t *count, uint64_t wanted) {
+static bool has_come_to(const ListenerRig *rig, uint64_t *count, uint64_t wanted) {
     uint64_t before = *count;
     *count = subs_in_bus(rig);
     assert_in_range(*count > before ? *count - before : before - *count, 0, 2100);
     return *count == wanted;
 }
 
-static void send_in_steps(DoorRig *rig, Peer *peer, Slice lines, uint64_t wanted) {
+static void send_in_steps(ListenerRig *rig, Peer *peer, Slice lines, uint64_t wanted) {
     for (uint64_t count = subs_in_bus(rig); !has_come_to(rig, &count, wanted); rig_step(rig)) {
         ssize_t sent = send(peer->fd, lines.ptr, lines.len, MSG_DONTWAIT);
         lines = slice_from_at(lines, sent > 0 ? (size_t)sent : 0);
@@ -550,7 +550,7 @@ static void send_in_steps(DoorRig *rig, Peer *peer, Slice lines, uint64_t wanted
 static void very_many_subscriptions_come_and_go_in_steps(void **state) {
     (void)state;
     enum { SUBS = 20000 };
-    DoorRig rig;
+    ListenerRig rig;
     Buf lines = {0};
     rig_prepare(&rig);
     rig_open(&rig);
@@ -578,7 +578,7 @@ static void very_many_queue_members_leave_in_steps_and_lose_no_message(void **st
     (void)state;
     enum { SUBS = 30000, GROUPS = 10 };
     static const Slice delivery = LIT("MSG work.0 1 0\r\n\r\n");
-    DoorRig rig;
+    ListenerRig rig;
     Buf lines = {0};
     rig_prepare(&rig);
     rig_open(&rig);
@@ -629,7 +629,7 @@ static void a_member_that_has_closed_leaves_its_group_while_its_last_input_waits
     enum { MEMBERS = 3000, PUBLISHES = 200 };
     static const PortOps ops = {
         .kind = PORT_STREAM, .deliver = store_slowly, .is_congested = is_stream_congested};
-    DoorRig rig;
+    ListenerRig rig;
     Buf lines = {0};
     rig_prepare(&rig);
     rig_open(&rig);
@@ -660,7 +660,7 @@ static void a_member_that_has_closed_leaves_its_group_while_its_last_input_waits
 static void queue_members_leave_before_other_subscriptions(void **state) {
     (void)state;
     enum { PLAIN = 20000, MEMBERS = 3000 };
-    DoorRig rig;
+    ListenerRig rig;
     Buf lines = {0};
     rig_prepare(&rig);
     rig_open(&rig);
@@ -683,7 +683,7 @@ static void queue_members_leave_before_other_subscriptions(void **state) {
 static void a_client_leaves_no_faster_than_other_workers_learn_of_it(void **state) {
     (void)state;
     enum { SUBS = 20000, TURNS = 40 };
-    DoorRig rig;
+    ListenerRig rig;
     Buf lines = {0};
     rig_prepare(&rig);
     rig_open(&rig);

@@ -1,4 +1,4 @@
-#include "front/mqtt/mqtt_door.h"
+#include "front/mqtt/mqtt_listener.h"
 
 #include "base/mem.h"
 #include "front/mqtt/broker.h"
@@ -6,7 +6,7 @@
 #include "front/mqtt/sweeper.h"
 #include "jetstream/call/account_hash.h"
 
-struct MqttDoor {
+struct MqttListener {
     Worker *home;
     MqttFacts facts;
     Brokers brokers[]; /* by worker index */
@@ -18,39 +18,41 @@ typedef struct ReloadMail {
     MqttSettings settings;
 } ReloadMail;
 
-MqttDoor *mqtt_door_new(Worker *main, const MqttFacts *facts, const MqttSettings *settings) {
-    MqttDoor *door = mem_zalloc(sizeof *door + main->count * sizeof door->brokers[0]);
-    door->home = main;
-    door->facts = *facts;
+MqttListener *mqtt_listener_new(Worker *main, const MqttFacts *facts,
+                                const MqttSettings *settings) {
+    MqttListener *listener =
+        mem_zalloc(sizeof *listener + main->count * sizeof listener->brokers[0]);
+    listener->home = main;
+    listener->facts = *facts;
     for (unsigned i = 0; i < main->count; i++) {
-        Brokers *brokers = &door->brokers[i];
+        Brokers *brokers = &listener->brokers[i];
         *brokers = (Brokers){.home = main->all[i],
-                             .all = door->brokers,
-                             .facts = &door->facts,
+                             .all = listener->brokers,
+                             .facts = &listener->facts,
                              .settings = *settings};
         account_hash_write(facts->server_name, brokers->origin);
         list_init(&brokers->parked);
     }
-    return door;
+    return listener;
 }
 
-void mqtt_door_free(MqttDoor *door) {
+void mqtt_listener_free(MqttListener *listener) {
     uint64_t account;
     void *broker;
 
-    for (unsigned i = 0; door && i < door->home->count; i++) {
-        Brokers *brokers = &door->brokers[i];
+    for (unsigned i = 0; listener && i < listener->home->count; i++) {
+        Brokers *brokers = &listener->brokers[i];
         for (size_t at = 0; map64_next(&brokers->by_account, &at, &account, &broker);)
             broker_free(broker);
         map64_done(&brokers->by_account);
         buf_done(&brokers->subject);
         buf_done(&brokers->topic);
     }
-    mem_free(door);
+    mem_free(listener);
 }
 
-ClientDialect *mqtt_door_dialect(MqttDoor *door) {
-    return &mqtt_client_new(door->brokers)->dialect;
+ClientDialect *mqtt_listener_dialect(MqttListener *listener) {
+    return &mqtt_client_new(listener->brokers)->dialect;
 }
 
 static void reload_arrives(Worker *here, Mail *mail) {
@@ -64,11 +66,11 @@ static void reload_arrives(Worker *here, Mail *mail) {
     mem_free(reload);
 }
 
-void mqtt_door_reload(MqttDoor *door, const MqttSettings *settings) {
-    ASSERT_HOME(door);
-    for (unsigned i = 0; i < door->home->count; i++) {
+void mqtt_listener_reload(MqttListener *listener, const MqttSettings *settings) {
+    ASSERT_HOME(listener);
+    for (unsigned i = 0; i < listener->home->count; i++) {
         ReloadMail *reload = mem_alloc(sizeof *reload);
-        *reload = (ReloadMail){{.arrive = reload_arrives}, &door->brokers[i], *settings};
-        worker_post(door->home, door->home->all[i], &reload->mail);
+        *reload = (ReloadMail){{.arrive = reload_arrives}, &listener->brokers[i], *settings};
+        worker_post(listener->home, listener->home->all[i], &reload->mail);
     }
 }

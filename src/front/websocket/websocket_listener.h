@@ -1,6 +1,6 @@
-/* WebSocketDoor: takes connections that begin as HTTP, makes WebSockets of them, and hands their
- * sockets on with a codec. Until its owner allows more, a compressed message may become 64 KiB. On
- * the main worker. */
+/* WebSocketListener: takes connections that begin as HTTP, makes WebSockets of them, and hands
+ * their sockets on with a codec. Until its owner allows more, a compressed message may become 64
+ * KiB. On the main worker. */
 #pragma once
 
 #include <stdbool.h>
@@ -12,9 +12,9 @@
 #include "io/worker.h"
 #include "tls/tls_context.h"
 
-typedef struct WebSocketDoor WebSocketDoor;
+typedef struct WebSocketListener WebSocketListener;
 
-typedef struct WebSocketDoorOptions {
+typedef struct WebSocketListenerOptions {
     const char *host;
     int port; /* -1 = any */
     bool is_compressed, is_same_origin;
@@ -25,7 +25,7 @@ typedef struct WebSocketDoorOptions {
     const Slice *headers; /* of the response: name, value, name, value */
     size_t header_count;  /* slices, twice the pairs */
     uint64_t handshake_timeout_ns;
-} WebSocketDoorOptions;
+} WebSocketListenerOptions;
 
 /* What the HTTP request asked for and brought along. */
 typedef struct WebSocketRequest {
@@ -40,12 +40,13 @@ typedef void WebSocketTaker(void *cookie, int fd, ConnCodec *codec,
                             const WebSocketRequest *request);
 
 /* What options point to must live on. ERR_IO: errno says why; ERR_NOT_FOUND: no such host. */
-MUST_CHECK Status websocket_door_open(Worker *main, const WebSocketDoorOptions *options,
-                                      WebSocketTaker *take, void *cookie, WebSocketDoor **out_door);
+MUST_CHECK Status websocket_listener_open(Worker *main, const WebSocketListenerOptions *options,
+                                          WebSocketTaker *take, void *cookie,
+                                          WebSocketListener **out_listener);
 /* Only connections to come are affected. It takes a reference of context, and NULL means no TLS. */
-void websocket_door_set_tls(WebSocketDoor *door, TlsContext *context);
-uint16_t websocket_door_port(const WebSocketDoor *door);
-const char *websocket_door_host(const WebSocketDoor *door);
+void websocket_listener_set_tls(WebSocketListener *listener, TlsContext *context);
+uint16_t websocket_listener_port(const WebSocketListener *listener);
+const char *websocket_listener_host(const WebSocketListener *listener);
 /* Stops listening and ends unfinished handshakes, in this turn and the next. In set-up, after
  * workers_join or on the main worker. NULL-safe. */
-void websocket_door_close(WebSocketDoor *door);
+void websocket_listener_close(WebSocketListener *listener);

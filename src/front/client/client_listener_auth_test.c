@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "base/log.h"
-#include "front/client/door_rig.h"
+#include "front/client/listener_rig.h"
 #include "io/clock.h"
 
 /* "secret" at cost 4 */
@@ -40,13 +40,13 @@ static UserOptions users[] = {
                      .responses_max = 2}},
 };
 
-static void with_users(DoorRig *rig) {
+static void with_users(ListenerRig *rig) {
     rig_prepare(rig);
     rig->auth.users = users;
     rig->auth.user_count = sizeof users / sizeof users[0];
 }
 
-static Peer *login(DoorRig *rig, const char *connect) {
+static Peer *login(ListenerRig *rig, const char *connect) {
     Peer *peer = peer_open(rig, NULL);
     peer_send(peer, connect);
     peer_expect_before_pong(peer, "");
@@ -71,7 +71,7 @@ static void only_the_right_secret_opens(void **state) {
         {"CONNECT {\"auth_token\":\"pw\"}\r\n", false},
         {LOGIN("ann", "pw") LOGIN("eve", "pw"), false},
     };
-    DoorRig rig;
+    ListenerRig rig;
     with_users(&rig);
     rig_open(&rig);
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
@@ -88,7 +88,7 @@ static void only_the_right_secret_opens(void **state) {
 
 static void info_tells_that_authentication_is_required(void **state) {
     (void)state;
-    DoorRig rig;
+    ListenerRig rig;
     Buf info = {0};
     with_users(&rig);
     rig_open(&rig);
@@ -117,7 +117,7 @@ static void info_tells_that_authentication_is_required(void **state) {
 
 static void silence_before_authentication_ends(void **state) {
     (void)state;
-    DoorRig rig;
+    ListenerRig rig;
     with_users(&rig);
     rig.options.auth_timeout_ns = 20 * NS_PER_MS;
     rig_open(&rig);
@@ -158,7 +158,7 @@ static void secrets_are_not_logged(void **state) {
         "CONNECT:{\"pass\":\"s3cret\"}\r\n",
         "connect;s3cret\r\n",
     };
-    DoorRig rig;
+    ListenerRig rig;
     with_users(&rig);
     rig_open(&rig);
     log_init(keep_log, LOG_TRACE_LEVEL);
@@ -178,7 +178,7 @@ static void secrets_are_not_logged(void **state) {
 
 static void a_token_opens(void **state) {
     (void)state;
-    DoorRig rig;
+    ListenerRig rig;
     rig_prepare(&rig);
     rig.auth.token = LIT("t0ken");
     rig_open(&rig);
@@ -193,7 +193,7 @@ static void a_token_opens(void **state) {
 
 static void no_auth_user_serves_who_gives_nothing(void **state) {
     (void)state;
-    DoorRig rig;
+    ListenerRig rig;
     with_users(&rig);
     rig.auth.no_auth_user = LIT("ann");
     rig_open(&rig);
@@ -232,7 +232,7 @@ static void permissions_are_kept(void **state) {
         {"SUB y\x01 w\\ 7\r\n",
          "-ERR 'Permissions Violation for Subscription to \"y\\x01\" using queue \"w\\\\\"'\r\n"},
     };
-    DoorRig rig;
+    ListenerRig rig;
     with_users(&rig);
     rig_open(&rig);
     Peer *peer = login(&rig, LOGIN("limited", "pw"));
@@ -246,7 +246,7 @@ static void permissions_are_kept(void **state) {
 
 static void a_wide_subscription_does_not_see_what_is_denied(void **state) {
     (void)state;
-    DoorRig rig;
+    ListenerRig rig;
     with_users(&rig);
     rig_open(&rig);
     Peer *limited = login(&rig, LOGIN("limited", "pw")), *ann = login(&rig, LOGIN("ann", "pw"));
@@ -263,7 +263,7 @@ static void a_wide_subscription_does_not_see_what_is_denied(void **state) {
 
 static void who_may_only_answer_answers_so_often(void **state) {
     (void)state;
-    DoorRig rig;
+    ListenerRig rig;
     with_users(&rig);
     rig_open(&rig);
     Peer *answerer = login(&rig, LOGIN("answerer", "pw")), *ann = login(&rig, LOGIN("ann", "pw"));
@@ -281,7 +281,7 @@ static void who_may_only_answer_answers_so_often(void **state) {
 
 static void users_may_ask_who_they_are(void **state) {
     (void)state;
-    DoorRig rig;
+    ListenerRig rig;
     with_users(&rig);
     rig_open(&rig);
     Peer *peer = login(&rig, LOGIN("ann", "pw"));
@@ -300,7 +300,7 @@ static void an_account_has_only_so_many_connections(void **state) {
     (void)state;
     static const AccountLimits limits[] = {
         {0}, {0}, {.has_max_connections = true, .max_connections = 2, .max_payload = 10}};
-    DoorRig rig;
+    ListenerRig rig;
     with_users(&rig);
     rig.options.account_limits = limits;
     rig.options.account_limit_count = 3;

@@ -7,14 +7,14 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
-#include "front/client/door_rig.h"
+#include "front/client/listener_rig.h"
 #include "io/clock.h"
 
 #define LOGIN(user, pass)                                                                          \
     "CONNECT {\"verbose\":false,\"pedantic\":false,\"headers\":true,\"name\":\"n\",\"lang\":"      \
     "\"c\",\"version\":\"1\",\"user\":\"" user "\",\"pass\":\"" pass "\"}\r\n"
 
-static Peer *login(DoorRig *rig, const char *connect) {
+static Peer *login(ListenerRig *rig, const char *connect) {
     Peer *peer = peer_open(rig, NULL);
     peer_send(peer, connect);
     peer_expect_before_pong(peer, "");
@@ -29,7 +29,7 @@ static void a_reload_closes_and_restricts(void **state) {
         {.name = LIT("bob"), .password = LIT("pw"), .account = 2},
         {.name = LIT("eve"), .password = LIT("pw"), .account = 2},
     };
-    DoorRig rig;
+    ListenerRig rig;
     rig_prepare(&rig);
     rig.auth.users = users;
     rig.auth.user_count = 3;
@@ -90,7 +90,7 @@ static void a_reload_closes_who_is_too_many(void **state) {
         {COUNT, 3, 2, "-ERR 'maximum account active connections exceeded'\r\n"},
     };
     for (size_t c = 0; c < sizeof cases / sizeof cases[0]; c++) {
-        DoorRig rig;
+        ListenerRig rig;
         Peer *peers[COUNT];
         size_t ended = 0;
         rig_prepare(&rig);
@@ -122,7 +122,7 @@ static void a_reload_closes_who_is_too_many(void **state) {
 static void authorization_switched_on_or_off_is_told(void **state) {
     UserOptions ann = {.name = LIT("ann"), .password = LIT("pw"), .account = 0};
     for (size_t had_users = 0; had_users < 2; had_users++) {
-        DoorRig rig;
+        ListenerRig rig;
         rig_prepare(&rig);
         rig.auth.users = &ann;
         rig.auth.user_count = had_users;
@@ -138,7 +138,7 @@ static void authorization_switched_on_or_off_is_told(void **state) {
 
 static void a_bad_reload_changes_nothing(void **state) {
     (void)state;
-    DoorRig rig;
+    ListenerRig rig;
     rig_prepare(&rig);
     rig_open(&rig);
     Peer *peer = login(&rig, LOGIN("", ""));
@@ -151,7 +151,7 @@ static void a_bad_reload_changes_nothing(void **state) {
 
 static void a_kicked_client_is_closed_without_words(void **state) {
     (void)state;
-    DoorRig rig;
+    ListenerRig rig;
     rig_prepare(&rig);
     rig_open(&rig);
     Peer *a = login(&rig, LOGIN("", "")), *b = login(&rig, LOGIN("", ""));
@@ -166,7 +166,7 @@ static void a_kicked_client_is_closed_without_words(void **state) {
 
 static void a_lame_duck_says_so_and_closes_everyone(void **state) {
     (void)state;
-    DoorRig rig;
+    ListenerRig rig;
     Peer *peers[5];
     rig_prepare(&rig);
     rig_open(&rig);
@@ -190,7 +190,7 @@ static void a_lame_duck_says_so_and_closes_everyone(void **state) {
 static void a_shutdown_flushes_first(void **state) {
     (void)state;
     enum { SIZE = 900000, COUNT = 8 };
-    DoorRig rig;
+    ListenerRig rig;
     rig_prepare(&rig);
     rig_open(&rig);
     Peer *peer = login(&rig, LOGIN("", "")), *from = login(&rig, LOGIN("", ""));
@@ -217,7 +217,7 @@ static void a_shutdown_flushes_first(void **state) {
 
 static void a_shutdown_of_nobody_is_done_at_once(void **state) {
     (void)state;
-    DoorRig rig;
+    ListenerRig rig;
     rig_prepare(&rig);
     rig_open(&rig);
     clients_shutdown(rig.main, NS_PER_S, rig_on_done, &rig);
@@ -267,7 +267,7 @@ static void see_all_closed(const Clients *main, Seen *seen) {
 
 static void monitoring_sees_open_and_closed_clients(void **state) {
     (void)state;
-    DoorRig rig;
+    ListenerRig rig;
     ClientsStats stats;
     rig_prepare(&rig);
     rig.options.max_closed_clients = 2;

@@ -1,4 +1,4 @@
-#include "front/websocket/websocket_door.h"
+#include "front/websocket/websocket_listener.h"
 
 #include <llhttp.h>
 #include <stdio.h>
@@ -43,10 +43,10 @@ static const char *const HEADER_NAMES[HEADER_COUNT] = {"Host",
                                                        "Cookie",
                                                        "X-Forwarded-For"};
 
-struct WebSocketDoor {
+struct WebSocketListener {
     Worker *home;
-    WebSocketDoorOptions options;
-    Listener *listener;
+    WebSocketListenerOptions options;
+    Listener *acceptor;
     TlsContext *tls; /* a reference, or NULL */
     WebSocketTaker *take;
     void *cookie;
@@ -57,7 +57,7 @@ struct WebSocketDoor {
 
 typedef struct Handshake {
     Conn conn; /* first */
-    WebSocketDoor *door;
+    WebSocketListener *listener;
     Link link;
     Timer timer;
     llhttp_t parser;
@@ -68,7 +68,7 @@ typedef struct Handshake {
     Buf *value; /* where the value being read goes; NULL: nowhere */
 } Handshake;
 
-static void on_accept(Listener *listener, int fd);
+static void on_accept(Listener *acceptor, int fd);
 static int on_url(llhttp_t *parser, const char *at, size_t len);
 static int on_field(llhttp_t *parser, const char *at, size_t len);
 static int on_field_end(llhttp_t *parser);
@@ -76,11 +76,13 @@ static int on_value(llhttp_t *parser, const char *at, size_t len);
 static int on_message_complete(llhttp_t *parser);
 static llhttp_settings_t settings;
 
-Status websocket_door_open(Worker *main, const WebSocketDoorOptions *options, WebSocketTaker *take,
-                           void *cookie, WebSocketDoor **out_door) {
-    WebSocketDoor *door = mem_zalloc(sizeof *door);
-    *door = (WebSocketDoor){.home = main, .options = *options, .take = take, .cookie = cookie};
-    list_init(&door->handshakes);
+Status websocket_listener_open(Worker *main, const WebSocketListenerOptions *options,
+                               WebSocketTaker *take, void *cookie,
+                               WebSocketListener **out_listener) {
+    WebSocketListener *listener = mem_zalloc(sizeof *listener);
+    *listener =
+        (WebSocketListener){.home = main, .options = *options, .take = take, .cookie = cookie};
+    list_init(&listener->handshakes);
     llhttp_settings_init(&settings);
     settings.on_url = on_url;
     settings.on_header_field = on_field;
@@ -88,43 +90,43 @@ Status websocket_door_open(Worker *main, const WebSocketDoorOptions *options, We
     settings.on_header_value = on_value;
     settings.on_message_complete = on_message_complete;
     Status status =
-        listener_open(main, options->host, options->port, on_accept, door, &door->listener);
+        listener_open(main, options->host, options->port, on_accept, listener, &listener->acceptor);
     if (status != OK) {
-        mem_free(door);
+        mem_free(listener);
         return status;
     }
-    *out_door = door;
+    *out_listener = listener;
     return OK;
 }
 
-void websocket_door_set_tls(WebSocketDoor *door, TlsContext *context) {
-    TlsContext *old = door->tls;
-    door->tls = tls_context_ref(context);
+void websocket_listener_set_tls(WebSocketListener *listener, TlsContext *context) {
+    TlsContext *old = listener->tls;
+    listener->tls = tls_context_ref(context);
     tls_context_unref(old);
 }
 
-static void door_free(WebSocketDoor *door) {
-    tls_context_unref(door->tls);
-    mem_free(door);
+static void listener_free(WebSocketListener *listener) {
+    tls_context_unref(listener->tls);
+    mem_free(listener);
 }
 
-uint16_t websocket_door_port(const WebSocketDoor *door) {
-    return listener_port(door->listener);
+uint16_t websocket_listener_port(const WebSocketListener *listener) {
+    return listener_port(listener->acceptor);
 }
 
-const char *websocket_door_host(const WebSocketDoor *door) {
-    return listener_host(door->listener);
+const char *websocket_listener_host(const WebSocketListener *listener) {
+    return listener_host(listener->acceptor);
 }
 
-void websocket_door_close(WebSocketDoor *door) {
-    if (door == NULL)
+void websocket_listener_close(WebSocketListener *listener) {
+    if (listener == NULL)
         return;
-    listener_close(door->listener);
-    LIST_FOR_EACH(link, &door->handshakes)
+    listener_close(listener->acceptor);
+    LIST_FOR_EACH(link, &listener->handshakes)
     conn_close(&CONTAINER_OF(link, Handshake, link)->conn, CONN_END_OURS);
-    door->is_closing = true;
-    if (door->handshake_count == 0)
-        door_free(door);
+    listener->is_closing = true;
+    if (listener->handshake_count == 0)
+        listener_free(listener);
 }
 
 /* --- the request --- */
@@ -182,7 +184,7 @@ static bool has_token(Slice list, const char *token) {
 /* --- the answer --- */
 
 /* Others may not set what the handshake itself says. */
-static void append_more_headers(const WebSocketDoorOptions *options, Buf *out) {
+static void append_more_headers(const WebSocketListenerOptions *options, Buf *out) {
     for (size_t i = 0; i + 1 < options->header_count; i += 2)
         buf_printf(out, "%.*s: %.*s\r\n", SLICE_ARG(options->headers[i]),
                    SLICE_ARG(options->headers[i + 1]));
@@ -220,9 +222,9 @@ static bool is_mqtt(const Handshake *handshake) {
 }
 
 static void hand_over(Handshake *handshake, Slice accept) {
-    WebSocketDoor *door = handshake->door;
+    WebSocketListener *listener = handshake->listener;
     WebSocketOptions agreed = {
-        .is_compressed = door->options.is_compressed &&
+        .is_compressed = listener->options.is_compressed &&
                          has_token(header(handshake, HEADER_EXTENSIONS), "permessage-deflate"),
         .takes_unmasked =
             slice_equal_ignoring_case(header(handshake, HEADER_NO_MASKING), LIT("true")),
@@ -241,7 +243,7 @@ static void hand_over(Handshake *handshake, Slice accept) {
         buf_append_lit(&answer, "Nats-No-Masking: true\r\n");
     if (is_mqtt(handshake))
         buf_append_lit(&answer, "Sec-Websocket-Protocol: mqtt\r\n");
-    append_more_headers(&door->options, &answer);
+    append_more_headers(&listener->options, &answer);
     buf_append_lit(&answer, "\r\n");
     ConnCodec *codec =
         websocket_codec_new(&agreed, buf_slice(&answer), header(handshake, HEADER_FORWARDED_FOR));
@@ -252,12 +254,12 @@ static void hand_over(Handshake *handshake, Slice accept) {
                                       .cookies = header(handshake, HEADER_COOKIE)};
     ConnCodec *under;
     int fd = conn_detach(&handshake->conn, &under);
-    door->take(door->cookie, fd, conn_codec_stack(codec, under), &request);
+    listener->take(listener->cookie, fd, conn_codec_stack(codec, under), &request);
 }
 
 /* Texts are nats-server's. */
 static void answer(Handshake *handshake, bool has_more) {
-    const WebSocketDoorOptions *options = &handshake->door->options;
+    const WebSocketListenerOptions *options = &handshake->listener->options;
     Slice same_host = options->is_same_origin ? header(handshake, HEADER_HOST) : (Slice){0};
     Buf accept = {0};
     if (handshake->parser.method != HTTP_GET)
@@ -315,17 +317,17 @@ static void on_drained(Conn *conn) {
 
 static void on_closed(Conn *conn, ConnEnd end) {
     Handshake *handshake = CONTAINER_OF(conn, Handshake, conn);
-    WebSocketDoor *door = handshake->door;
+    WebSocketListener *listener = handshake->listener;
     (void)end;
-    timer_cancel(door->home, &handshake->timer);
+    timer_cancel(listener->home, &handshake->timer);
     list_remove(&handshake->link);
     buf_done(&handshake->url);
     buf_done(&handshake->name);
     for (size_t i = 0; i < HEADER_COUNT; i++)
         buf_done(&handshake->values[i]);
     mem_free(handshake);
-    if (--door->handshake_count == 0 && door->is_closing)
-        door_free(door);
+    if (--listener->handshake_count == 0 && listener->is_closing)
+        listener_free(listener);
 }
 
 static void on_tls_handshake(Conn *conn, const char *why) {
@@ -344,24 +346,24 @@ static void on_timeout(Timer *timer) {
     conn_close(conn, CONN_END_OURS);
 }
 
-static void on_accept(Listener *listener, int fd) {
+static void on_accept(Listener *acceptor, int fd) {
     static const ConnOps ops = {on_data, on_drained, on_closed, NULL, on_tls_handshake};
-    WebSocketDoor *door = listener_cookie(listener);
+    WebSocketListener *listener = listener_cookie(acceptor);
     Handshake *handshake = mem_zalloc(sizeof *handshake);
-    handshake->door = door;
+    handshake->listener = listener;
     llhttp_init(&handshake->parser, HTTP_REQUEST, &settings);
     handshake->parser.data = handshake;
-    if (conn_open(&handshake->conn, door->home, fd, &ops) != OK) {
+    if (conn_open(&handshake->conn, listener->home, fd, &ops) != OK) {
         mem_free(handshake);
         return;
     }
-    handshake->wants_tls = door->tls != NULL;
-    if (door->tls)
-        conn_set_codec(&handshake->conn, tls_codec_accept(door->tls, true));
+    handshake->wants_tls = listener->tls != NULL;
+    if (listener->tls)
+        conn_set_codec(&handshake->conn, tls_codec_accept(listener->tls, true));
     timer_init(&handshake->timer, on_timeout);
-    timer_set(door->home, &handshake->timer,
-              door->home->now_ns + door->options.handshake_timeout_ns);
-    list_push_back(&door->handshakes, &handshake->link);
-    if (++door->handshake_count > HANDSHAKES_MAX)
+    timer_set(listener->home, &handshake->timer,
+              listener->home->now_ns + listener->options.handshake_timeout_ns);
+    list_push_back(&listener->handshakes, &handshake->link);
+    if (++listener->handshake_count > HANDSHAKES_MAX)
         conn_close(&handshake->conn, CONN_END_OURS);
 }

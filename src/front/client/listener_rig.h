@@ -1,5 +1,5 @@
-/* DoorRig: a client door with two workers and a main one, stepped on the test's thread, and peers
- * that talk to it over loopback. For tests only. */
+/* ListenerRig: a client listener with two workers and a main one, stepped on the test's thread, and
+ * peers that talk to it over loopback. For tests only. */
 #pragma once
 
 #include "base/buf.h"
@@ -8,7 +8,7 @@
 
 enum { RIG_WORKERS = 2, RIG_ACCOUNTS = 4 }; /* $G, $SYS, A, B */
 
-typedef struct DoorRig {
+typedef struct ListenerRig {
     Worker **all;
     HashChecks *checks;
     Listener *listener;
@@ -16,17 +16,17 @@ typedef struct DoorRig {
     ClientOptions options;
     AuthOptions auth;
     bool is_ended; /* rig_on_done was called */
-} DoorRig;
+} ListenerRig;
 
 /* Options and auth as the test wants them: rig->options has defaults before. */
-void rig_prepare(DoorRig *rig);
-void rig_open(DoorRig *rig);
-void rig_close(DoorRig *rig);
-void rig_step(DoorRig *rig);
+void rig_prepare(ListenerRig *rig);
+void rig_open(ListenerRig *rig);
+void rig_close(ListenerRig *rig);
+void rig_step(ListenerRig *rig);
 /* done for clients_shutdown and clients_lame_duck; cookie = the rig. */
 void rig_on_done(void *cookie);
 /* Sums over all workers. */
-ClientsStats rig_stats(DoorRig *rig);
+ClientsStats rig_stats(ListenerRig *rig);
 
 /* Steps until the condition holds; fails the test after ten seconds. */
 #define RIG_UNTIL(rig, condition)                                                                  \
@@ -41,14 +41,14 @@ uint64_t rig_deadline(void);
 void rig_check_deadline(uint64_t end, const char *condition, const char *file, int line);
 
 typedef struct Peer {
-    DoorRig *rig;
+    ListenerRig *rig;
     int fd;
     Buf got;
     bool is_ended; /* the server closed */
 } Peer;
 
 /* Connected, the first INFO taken (into info when not NULL). */
-Peer *peer_open(DoorRig *rig, Buf *info);
+Peer *peer_open(ListenerRig *rig, Buf *info);
 void peer_close(Peer *peer);
 void peer_send(Peer *peer, const char *text);
 void peer_send_bytes(Peer *peer, Slice bytes, size_t step);

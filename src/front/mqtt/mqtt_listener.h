@@ -1,6 +1,6 @@
-/* MqttDoor: serves MQTT 3.1.1. A connection is a client of front/client that speaks other packets:
- * TLS, login, limits and monitoring are the same. Sessions, messages of QoS 1 and 2 and retained
- * messages lie in streams (layout.h). All functions run on the main worker. */
+/* MqttListener: serves MQTT 3.1.1. A connection is a client of front/client that speaks other
+ * packets: TLS, login, limits and monitoring are the same. Sessions, messages of QoS 1 and 2 and
+ * retained messages lie in streams (layout.h). All functions run on the main worker. */
 #pragma once
 
 #include <stdbool.h>
@@ -10,7 +10,7 @@
 #include "io/conn_codec.h"
 #include "io/worker.h"
 
-typedef struct MqttDoor MqttDoor;
+typedef struct MqttListener MqttListener;
 
 /* What a reload may change. Consumers that exist keep their settings. */
 typedef struct MqttSettings {
@@ -23,7 +23,7 @@ typedef struct MqttSettings {
     bool has_own_login; /* its clients are not users of the server's table */
 } MqttSettings;
 
-/* What it cannot. The texts live as long as the door. */
+/* What it cannot. The texts live as long as the listener. */
 typedef struct MqttFacts {
     Slice server_name;
     Slice own_domain, js_domain;  /* of this server's JetStream; of the one that MQTT uses */
@@ -34,12 +34,12 @@ typedef struct MqttFacts {
 } MqttFacts;
 
 /* Before the workers start. */
-MqttDoor *mqtt_door_new(Worker *main, const MqttFacts *facts, const MqttSettings *settings);
+MqttListener *mqtt_listener_new(Worker *main, const MqttFacts *facts, const MqttSettings *settings);
 /* After workers_join, before bus_free. NULL-safe. */
-void mqtt_door_free(MqttDoor *door);
+void mqtt_listener_free(MqttListener *listener);
 
 /* For clients_accept_mqtt, which takes it. */
-struct ClientDialect *mqtt_door_dialect(MqttDoor *door);
+struct ClientDialect *mqtt_listener_dialect(MqttListener *listener);
 
 /* After clients_reload. Retained messages whose publishers have lost their right are deleted. */
-void mqtt_door_reload(MqttDoor *door, const MqttSettings *settings);
+void mqtt_listener_reload(MqttListener *listener, const MqttSettings *settings);
