@@ -286,7 +286,7 @@ static void old_replica_looks_new(void) {
     publish(a, book, 3);
     server_end(a, END_KILL);
     fault_heal(c);
-    while (journal_term(&server_stream(c, book->name)->group) == CONSENSUS_FOUNDING_TERM + 1)
+    while (journal_term(&server_stream(c, book->name)->group) == CONSENSUS_BOOTSTRAP_TERM + 1)
         world_step(RETRY_MS);
     server_end(b, END_KILL);
     checkpoint(c);
@@ -735,14 +735,14 @@ static void update_is_taken_back(void) {
     cluster_finish();
 }
 
-/* ---- founding ---- */
+/* ---- bootstrap ---- */
 
 static void run_until_promised(unsigned n) {
     for (unsigned ms = 0; ms < SETTLE_MS && !server_has_promised(n); ms++)
         world_step(1);
 }
 
-static void finish_founding(void) {
+static void finish_bootstrap(void) {
     world_run(SETTLE_MS);
     fault_heal_all();
     watch_until_settled(SETTLE_MS);
@@ -758,7 +758,7 @@ static void founder_is_cut_off(void) {
     unplug(0);
     if (pick(2))
         restart(0, (ServerEnd)pick(3));
-    finish_founding();
+    finish_bootstrap();
 }
 
 /* Two of five founders promise, and the other three are cut off from them. */
@@ -771,7 +771,7 @@ static void founders_are_split(void) {
     rejoin(2, 3);
     rejoin(2, 4);
     rejoin(3, 4);
-    finish_founding();
+    finish_bootstrap();
 }
 
 const ClusterScenario cluster_scenarios[] = {

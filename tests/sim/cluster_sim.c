@@ -36,9 +36,9 @@ enum {
 
 /* What a seed has beside the faults that lose nothing. */
 typedef struct Theme {
-    bool is_founding; /* the faults begin at once */
-    bool has_moves;   /* streams are scaled and moved, and their peers removed */
-    bool has_damage;  /* the victim's store loses data, once */
+    bool is_bootstrapping; /* the faults begin at once */
+    bool has_moves;        /* streams are scaled and moved, and their peers removed */
+    bool has_damage;       /* the victim's store loses data, once */
     bool has_removal; /* the victim is removed from the cluster, and joins with an empty store */
     bool has_rescue;  /* all servers but the victim lose their stores */
     bool has_wrong_clock; /* the clock of server 0 is off by days, now and then */
@@ -47,7 +47,7 @@ typedef struct Theme {
 
 static const Theme themes[] = {
     {0},
-    {.is_founding = true},
+    {.is_bootstrapping = true},
     {.has_moves = true},
     {.has_damage = true},
     {.has_moves = true, .has_damage = true},
@@ -577,7 +577,7 @@ static void put_books_on_index_files(void) {
 static void run_faults(void) {
     fault_kinds = pick(UINT32_MAX);
     theme = themes[seed_now % (sizeof themes / sizeof themes[0])];
-    theme.has_wrong_clock = seed_now % 5 == 0 && !theme.is_founding && !theme.has_rescue;
+    theme.has_wrong_clock = seed_now % 5 == 0 && !theme.is_bootstrapping && !theme.has_rescue;
     has_ambushes = seed_now % 2 == 0;
     if (!theme.has_damage && !theme.has_rescue && pick(6) == 0) {
         world.sync_interval_ns = (uint64_t)(1 + pick(3)) * NS_PER_S;
@@ -591,7 +591,7 @@ static void run_faults(void) {
     world_begin(regions_are_used() ? SERVERS_MAX
                 : needs_spare      ? 4 + pick(2)
                                    : 3 + pick(2) * pick(3));
-    if (!theme.is_founding) {
+    if (!theme.is_bootstrapping) {
         watch_until_settled(SETTLE_MS);
         make_bucket(any_replicas());
         if (theme.has_wrong_clock)
@@ -610,7 +610,7 @@ static void run_faults(void) {
             put_books_on_index_files();
     }
     run_steps();
-    if (theme.is_founding && has_objects && ledger.book_count < BOOKS_MAX) {
+    if (theme.is_bootstrapping && has_objects && ledger.book_count < BOOKS_MAX) {
         await_repair();
         make_bucket(any_replicas());
         run_steps();

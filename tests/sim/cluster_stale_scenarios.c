@@ -255,7 +255,7 @@ static void stale_copy_meets_a_reload(void) {
 }
 
 /* A's store has the assignment that lets it found the group, and not the note of its replica. */
-static void stale_copy_founds_its_group_again(void) {
+static void stale_copy_bootstraps_its_group_again(void) {
     begin(3);
     a = watch_leader_of(book = cluster_make_book(BOOK_LOG, 1));
     publish(a, book, INDEX_FILE_PAGE_SLOTS);
@@ -451,7 +451,7 @@ const ClusterScenario cluster_stale_scenarios[] = {
     SCENARIO(stopped_mirror_answers_for_no_origin),
     SCENARIO(stale_copy_is_being_saved),
     SCENARIO(stale_copy_meets_a_reload),
-    SCENARIO(stale_copy_founds_its_group_again),
+    SCENARIO(stale_copy_bootstraps_its_group_again),
     SCENARIO(store_goes_back_over_changes),
     SCENARIO(changes_meet_a_store_that_went_back),
     {0},

@@ -172,7 +172,7 @@ static void watch_replica(unsigned n, const Replica *replica) {
               "\n",
               n, group->id, last->applied, stream->state.messages, stream->state.first_seq,
               stream->state.last_seq);
-    if (!replica->is_noted) /* a crash may undo its founding, and other entries take the indexes */
+    if (!replica->is_noted) /* a crash may undo its bootstrap, and other entries take the indexes */
         return;
     if (world.sync_interval_ns &&
         !world.keeps_unsynced) /* a majority may lose what was applied; the audit compares */

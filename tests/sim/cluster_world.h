@@ -94,7 +94,7 @@ void server_unsubscribe(unsigned n, Sub *sub);
 bool server_is_running(unsigned n);
 /* The oldest group that one of its workers knows by that name; UINT32_MAX: none. */
 uint32_t server_group_of(unsigned n, const char *name);
-/* To a cluster (founding.h). */
+/* To a cluster (bootstrap.h). */
 bool server_has_promised(unsigned n);
 /* From its cluster, as far as it knows. */
 bool server_is_removed(unsigned n);

@@ -161,9 +161,9 @@ static void a_store_that_forgot(void) {
     publish(1);
 }
 
-/* All lost something, or a majority is gone for good: who has the highest (term, index) founds the
- * group anew, and the others come as new replicas. */
-static void founded_anew(void) {
+/* All lost something, or a majority is gone for good: who has the highest (term, index) bootstraps
+ * the group anew, and the others come as new replicas. */
+static void bootstrapped_anew(void) {
     world_begin(world.seed, 3, 3);
     (void)lead(A);
     publish(5);
@@ -342,7 +342,7 @@ const ConsensusScenario consensus_scenarios[] = {
     {"members change, and a leader that restarts knows neither change", two_majorities},
     {"a quiet group loses its leader for a moment", quiet_without_a_leader},
     {"a store that forgot an entry votes", a_store_that_forgot},
-    {"a majority is gone for good", founded_anew},
+    {"a majority is gone for good", bootstrapped_anew},
     {"a lone voter forgets its term", a_lone_voter_forgets_its_term},
     {"the lead is given to who cannot take it", a_transfer_that_fails},
     {"a get follows a put at once", put_then_get},

@@ -68,7 +68,7 @@ void world_begin(uint64_t seed, unsigned servers, unsigned founders) {
     rand_init(&world.rand, seed);
     world.server_count = servers;
     world.delay = 1;
-    GroupState setup = {.index = CONSENSUS_FOUNDING_INDEX, .term = CONSENSUS_FOUNDING_TERM};
+    GroupState setup = {.index = CONSENSUS_BOOTSTRAP_INDEX, .term = CONSENSUS_BOOTSTRAP_TERM};
     for (unsigned i = 0; i < servers; i++)
         world.hosts[i].server = i;
     for (unsigned i = 0; i < founders; i++)
@@ -291,7 +291,7 @@ void world_on_entry(const ConsensusHost *host, const LogItem *item) {
     while (world.terms.len <= item->entry.term)
         vec_push(&world.terms, (Term){0});
     Term *term = &world.terms.at[item->entry.term];
-    size_t at = item->index - CONSENSUS_FOUNDING_INDEX;
+    size_t at = item->index - CONSENSUS_BOOTSTRAP_INDEX;
     while (term->len <= at)
         vec_push(term, 0);
     if (term->at[at] && term->at[at] != item->content + 1)
@@ -311,7 +311,7 @@ void world_on_serving(const ConsensusHost *host) {
 
 void world_on_applied(const ConsensusHost *host, uint64_t content) {
     const GroupState *state = &host->state;
-    size_t at = state->index - CONSENSUS_FOUNDING_INDEX - 1;
+    size_t at = state->index - CONSENSUS_BOOTSTRAP_INDEX - 1;
     if (at == world.truths.len)
         vec_push(&world.truths, ((Truth){state->term, content, state->digest}));
     const Truth *truth = &world.truths.at[at];

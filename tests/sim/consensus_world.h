@@ -16,7 +16,7 @@ struct Packet {
 };
 
 /* Entries of one term that are durable somewhere, or were sent: no other one may have the same
- * index and term. By index from the founding one on; 0: nobody has it, else content + 1. */
+ * index and term. By index from that of the bootstrap on; 0: nobody has it, else content + 1. */
 typedef VEC(uint64_t) Term;
 
 /* One entry, as it was applied first. */
@@ -37,7 +37,7 @@ typedef struct ConsensusWorld {
     bool is_cut[SERVERS_MAX][SERVERS_MAX]; /* from, to */
     unsigned loss, doubling, delay;        /* in 100; in 100; steps at most */
     VEC(Packet *) packets;
-    VEC(Truth) truths;     /* from FOUNDING_INDEX + 1 on */
+    VEC(Truth) truths;     /* from CONSENSUS_BOOTSTRAP_INDEX + 1 on */
     VEC(uint64_t) leaders; /* by term: replica */
     VEC(Term) terms;
     bool is_lazy;          /* quiet groups are not ticked */

@@ -15,7 +15,7 @@
 #include "io/worker.h"
 #include "journal/raft/replica_private.h"
 
-enum { TURN_NS = 100 * 1000 * 1000, ENTRIES_MAX = 16, FOUNDING = CONSENSUS_FOUNDING_INDEX };
+enum { TURN_NS = 100 * 1000 * 1000, ENTRIES_MAX = 16, BOOTSTRAP = CONSENSUS_BOOTSTRAP_INDEX };
 
 /* --- the engine --- */
 
@@ -82,7 +82,7 @@ Status consensus_pump(Consensus *self, uint64_t *out_sync_id) {
 
 void consensus_view(const Consensus *self, ConsensusView *out_view) {
     (void)self;
-    *out_view = (ConsensusView){.leader = 2, .term = FOUNDING};
+    *out_view = (ConsensusView){.leader = 2, .term = BOOTSTRAP};
 }
 
 Status consensus_tick(Consensus *self) {
@@ -292,7 +292,7 @@ static void receive_entries(uint64_t first, uint64_t last) {
         const uint64_t payload[] = {index, ~index, index, ~index};
         add_record(&records, &(Record){.type = RECORD_PUBLISH,
                                        .group = group.id,
-                                       .term = FOUNDING,
+                                       .term = BOOTSTRAP,
                                        .index = index,
                                        .subject = LIT("x"),
                                        .payload = slice_from(payload, sizeof payload)});
@@ -300,9 +300,9 @@ static void receive_entries(uint64_t first, uint64_t last) {
     receive(&(ConsensusMessage){.type = CONSENSUS_APPEND,
                                 .from = 2,
                                 .to = 1,
-                                .term = FOUNDING,
+                                .term = BOOTSTRAP,
                                 .index = first - 1,
-                                .index_term = FOUNDING,
+                                .index_term = BOOTSTRAP,
                                 .count = last + 1 - first},
             &records);
 }
@@ -316,9 +316,9 @@ static void receive_state(uint64_t index) {
     receive(&(ConsensusMessage){.type = CONSENSUS_SNAPSHOT,
                                 .from = 2,
                                 .to = 1,
-                                .term = FOUNDING,
+                                .term = BOOTSTRAP,
                                 .index = index,
-                                .index_term = FOUNDING,
+                                .index_term = BOOTSTRAP,
                                 .members = {members, 3}},
             &records);
 }
@@ -348,10 +348,10 @@ static void damage_entry(uint64_t index) {
 static void a_damaged_replica_stays_damaged(void **state) {
     (void)state;
     begin(7);
-    receive_entries(FOUNDING + 1, FOUNDING + 1);
+    receive_entries(BOOTSTRAP + 1, BOOTSTRAP + 1);
     turns(3);
     stop();
-    damage_entry(FOUNDING + 1);
+    damage_entry(BOOTSTRAP + 1);
     for (unsigned i = 0; i < 4; i++) {
         start(7);
         turns(3);
@@ -392,14 +392,14 @@ static void a_replica_whose_first_note_is_lost_does_not_vote_anew(void **state) 
 static void a_commit_whose_note_was_refused_is_applied(void **state) {
     (void)state;
     begin(0);
-    receive_entries(FOUNDING + 1, FOUNDING + 3);
+    receive_entries(BOOTSTRAP + 1, BOOTSTRAP + 3);
     turns(3);
-    commit = FOUNDING + 3;
+    commit = BOOTSTRAP + 3;
     turns_without_disk();
-    assert_int_equal(group.index_applied, FOUNDING);
+    assert_int_equal(group.index_applied, BOOTSTRAP);
     turns(50);
     assert_true(is_open);
-    assert_int_equal(group.index_applied, FOUNDING + 3);
+    assert_int_equal(group.index_applied, BOOTSTRAP + 3);
     end();
 }
 
@@ -407,18 +407,18 @@ static void a_commit_whose_note_was_refused_is_applied(void **state) {
 static void an_engine_that_opens_anew_knows_what_is_being_applied(void **state) {
     (void)state;
     begin(7);
-    receive_entries(FOUNDING + 1, FOUNDING + 3);
+    receive_entries(BOOTSTRAP + 1, BOOTSTRAP + 3);
     turns(3);
     is_slow = true;
-    commit = FOUNDING + 3;
-    receive_entries(FOUNDING + 4, FOUNDING + 4);
+    commit = BOOTSTRAP + 3;
+    receive_entries(BOOTSTRAP + 4, BOOTSTRAP + 4);
     turns_without_disk();
     commit = 0;
     turns(50);
     is_slow = false;
     turns(3);
-    assert_int_equal(group.index_applied, FOUNDING + 3);
-    assert_int_equal(opened_commit, FOUNDING + 3);
+    assert_int_equal(group.index_applied, BOOTSTRAP + 3);
+    assert_int_equal(opened_commit, BOOTSTRAP + 3);
     end();
 }
 
@@ -426,9 +426,9 @@ static void a_turn_applies_fewer_entries_when_they_make_much_work(void **state) 
     (void)state;
     begin(7);
     work = 1000;
-    receive_entries(FOUNDING + 1, FOUNDING + ENTRIES_MAX);
+    receive_entries(BOOTSTRAP + 1, BOOTSTRAP + ENTRIES_MAX);
     turns(3);
-    commit = FOUNDING + ENTRIES_MAX;
+    commit = BOOTSTRAP + ENTRIES_MAX;
     receive_entries(commit + 1, commit + 1);
     for (unsigned i = 0; i < ENTRIES_MAX; i++) {
         const uint64_t before = group.index_applied;
@@ -479,7 +479,7 @@ static void an_older_note_does_not_stand_for_a_state(void **state) {
 static void a_state_pays_for_what_was_cut_before(void **state) {
     (void)state;
     begin(7);
-    receive_entries(FOUNDING + 1, FOUNDING + 2);
+    receive_entries(BOOTSTRAP + 1, BOOTSTRAP + 2);
     turns_without_disk();
     turns(50);
     receive_state(20);

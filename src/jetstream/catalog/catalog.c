@@ -14,7 +14,7 @@
 #include "jetstream/extension/txn.h"
 #include "journal/raft/replica.h"
 
-/* A server that founds a cluster brings its streams along, and gets this number. */
+/* A server that bootstraps a cluster brings its streams along, and gets this number. */
 enum { FOUNDER = 1 };
 /* A change of the catalog takes as long as so many more usual entries (journal_count_work). */
 enum { CHANGE_WORK = 63 };

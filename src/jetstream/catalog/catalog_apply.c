@@ -40,7 +40,7 @@ void catalog_write_again(Catalog *catalog, const Record *first) {
                           .subject = first->subject,
                           .payload = first->payload};
 
-    if (catalog->is_started && !catalog->members && !catalog_is_founding(catalog))
+    if (catalog->is_started && !catalog->members && !catalog_is_bootstrapping(catalog))
         journal_append(catalog->js->journal, &catalog->group, &draft, &(ProposalContext){0}, true);
 }
 

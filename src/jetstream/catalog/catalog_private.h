@@ -160,13 +160,13 @@ struct Catalog {
     List deferred;                   /* calls that wait for those (catalog_settle.c) */
     bool is_started;
     Txns *txns;
-    Members *members;        /* members.h; NULL: this server is alone */
-    VEC(Members *) given_up; /* clusters that it had promised itself to, and that never began */
-    CatalogCluster *cluster; /* catalog_cluster.c; NULL: it stays alone */
-    uint64_t founding_index; /* at which the entries of the cluster began, */
-    uint32_t founders;       /* with so many servers */
-    Map64 loads;             /* server -> ServerLoad */
-    List unsettled;          /* Asset: its replicas change, or should */
+    Members *members;         /* members.h; NULL: this server is alone */
+    VEC(Members *) given_up;  /* clusters that it had promised itself to, and that never began */
+    CatalogCluster *cluster;  /* catalog_cluster.c; NULL: it stays alone */
+    uint64_t bootstrap_index; /* at which the entries of the cluster began, */
+    uint32_t founders;        /* with so many servers */
+    Map64 loads;              /* server -> ServerLoad */
+    List unsettled;           /* Asset: its replicas change, or should */
     struct Reconciler *reconciler; /* with cluster */
     struct StartWait *start_wait;  /* likewise */
     struct LossState *loss;        /* catalog_loss.c; usually NULL */
@@ -310,7 +310,7 @@ void catalog_propose_drop(Catalog *catalog, const Asset *asset);
 void catalog_hidden_done(Catalog *catalog);
 
 /* catalog_cluster.c */
-/* The server has peers: it begins to report to them, and founds or joins a meta group. */
+/* The server has peers: it begins to report to them, and bootstraps or joins a meta group. */
 void catalog_join_cluster(Catalog *catalog);
 void catalog_leave_cluster(Catalog *catalog);
 /* Sends new members to all workers, ahead of any later broadcast. */
@@ -327,9 +327,9 @@ bool catalog_add_member(Catalog *catalog, uint32_t number, uint64_t store, Slice
 void catalog_apply_member(Catalog *catalog, const Record *record);
 
 /* catalog_promise.c */
-/* The server is about to found or join a meta group. It must decide nothing alone now, or it could
- * not join. */
-bool catalog_is_founding(const Catalog *catalog);
+/* The server is about to bootstrap or join a meta group. It must decide nothing alone now, or it
+ * could not join. */
+bool catalog_is_bootstrapping(const Catalog *catalog);
 /* Part of the saved state. may_have_clusters: bytes behind the members are their clusters. */
 void catalog_save_promise(const Catalog *catalog, Buf *out);
 MUST_CHECK Status catalog_load_promise(Catalog *catalog, Slice *from, bool may_have_clusters);

@@ -34,7 +34,7 @@ typedef enum ReplicaMark {
     MARK_LEAVING = 1,   /* not wanted any more */
     MARK_LOST = 2,      /* and takes part in nothing: damaged, or its store is gone */
     MARK_ABANDONED = 4, /* and a rescue does not wait for it */
-    MARK_SEED = 8,      /* founds the group as its only member */
+    MARK_SEED = 8,      /* bootstraps the group as its only member */
     /* A read replica: a learner in another cluster. Only a new replica gets this mark, so one that
      * has it has never voted. */
     MARK_READ = 16,

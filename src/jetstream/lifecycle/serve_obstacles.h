@@ -12,7 +12,7 @@ typedef enum ServeObstacle {
     UNSERVED_CATALOG_UNCONFIRMED = 1 << 3, /* these three: catalog/meta/start_wait.h */
     UNSERVED_TIME_UNKNOWN = 1 << 4,
     UNSERVED_CATALOG_DAMAGED = 1 << 5,
-    UNSERVED_OUTDATED_COPY = 1 << 6,        /* its group was founded without this copy */
+    UNSERVED_OUTDATED_COPY = 1 << 6,        /* its group was bootstrapped without this copy */
     UNSERVED_MAY_HAVE_FAILED_OVER = 1 << 7, /* catalog/meta/membership.h */
 
     /* The stream may have gone on elsewhere, so this copy answers no request either. */
@@ -23,7 +23,7 @@ typedef enum ServeObstacle {
 
 typedef enum StreamGroupState {
     STREAM_WITHOUT_GROUP,
-    STREAM_FOUNDING_GROUP, /* it has a replica, which has never led */
+    STREAM_BOOTSTRAP_GROUP, /* it has a replica, which has never led */
     STREAM_IN_GROUP,
 } StreamGroupState;
 

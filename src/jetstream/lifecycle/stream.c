@@ -212,8 +212,8 @@ void stream_stop(Stream *stream) {
 static StreamGroupState group_state(const Stream *stream) {
     if (!stream->group.replica)
         return STREAM_WITHOUT_GROUP;
-    return stream->assigned && stream->assigned->is_founding ? STREAM_FOUNDING_GROUP
-                                                             : STREAM_IN_GROUP;
+    return stream->assigned && stream->assigned->is_bootstrapping ? STREAM_BOOTSTRAP_GROUP
+                                                                  : STREAM_IN_GROUP;
 }
 
 unsigned stream_obstacles(const Stream *stream) {

@@ -579,7 +579,7 @@ static void begin_lead(Stream *stream) {
 static void on_lead(JournalGroup *group, bool leads) {
     Stream *stream = (Stream *)group;
     consumer_set_cancel_copy(stream->consumers);
-    if (stream_end_founding(stream, leads) || stream->is_started == leads || stream->is_hidden)
+    if (stream_end_bootstrap(stream, leads) || stream->is_started == leads || stream->is_hidden)
         return;
     if (!leads) {
         stream_stop(stream);

@@ -16,7 +16,7 @@
 
 /* What a failing disk may have refused is tried again after so long. */
 #define RETRY_NS ((uint64_t)10 * NS_PER_S)
-/* A founding that a checkpoint or a pause has put off is tried again after so long. */
+/* A bootstrap that a checkpoint or a pause has put off is tried again after so long. */
 #define FOUND_AGAIN_NS ((uint64_t)50 * NS_PER_MS)
 
 static void begin_replica(Stream *stream, const Assignment *assignment, uint64_t own,
@@ -75,7 +75,7 @@ static void on_drained(JournalGroup *group, void *cookie) {
     }
     if (group->is_memory)
         leave_memory(stream);
-    assigned->is_founding = true;
+    assigned->is_bootstrapping = true;
     begin_replica(stream, &assigned->assignment, assigned->own, false);
     if (group->replica)
         stream_assignment_tick(stream);
@@ -112,10 +112,10 @@ static void found(Stream *stream) {
     journal_pause(stream->js->journal, &stream->group, on_drained, stream);
 }
 
-bool stream_end_founding(Stream *stream, bool leads) {
-    if (!stream->assigned || !stream->assigned->is_founding)
+bool stream_end_bootstrap(Stream *stream, bool leads) {
+    if (!stream->assigned || !stream->assigned->is_bootstrapping)
         return false;
-    stream->assigned->is_founding = false;
+    stream->assigned->is_bootstrapping = false;
     if (!leads)
         stream_stop(stream);
     stream_update_serving(stream);
@@ -187,7 +187,7 @@ void stream_assignment_tick(Stream *stream) {
     if (assigned->needs_checkpoint && journal_leader(&stream->group))
         await_checkpoint(stream);
     if (journal_is_damaged(&stream->group))
-        (void)stream_end_founding(stream, false);
+        (void)stream_end_bootstrap(stream, false);
     restored_stream_check(stream);
 }
 

@@ -16,7 +16,7 @@ typedef struct StreamAssignment {
     StreamConfig *origin; /* before the change; NULL: it cannot be cancelled */
     /* An unreplicated stream becomes the first replica: it serves, and its entries wait until it
      * leads. */
-    bool is_founding;
+    bool is_bootstrapping;
     /* The log lacks a part of that replica's state: a restart would change it. */
     bool needs_checkpoint;
     uint64_t checkpoint, checkpoint_ns; /* the one that it waits for; when it asked last */
@@ -54,10 +54,10 @@ void stream_assignment_tick(Stream *stream);
  * that state. The assigned replica is then lost, and has to be replaced too. */
 bool stream_has_replaced_replica(const Stream *stream);
 /* The first replica leads, or never will. False: the stream was not waiting for that. */
-bool stream_end_founding(Stream *stream, bool leads);
+bool stream_end_bootstrap(Stream *stream, bool leads);
 /* GroupOps.accepts */
 bool stream_accepts(const JournalGroup *group, uint64_t from);
-/* A started stream without a replica is outdated if its group was founded long ago, and this copy
- * is from the time before. */
+/* A started stream without a replica is outdated if its group was bootstrapped long ago, and this
+ * copy is from the time before. */
 bool stream_is_outdated(const Stream *stream);
 void stream_assignment_free(Stream *stream);

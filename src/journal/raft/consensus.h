@@ -25,7 +25,7 @@ typedef struct Consensus Consensus;
 
 /* The id of a replica is never 0 and never used again. A new group begins at this index and term,
  * or at higher ones. */
-enum { CONSENSUS_FOUNDING_INDEX = 5, CONSENSUS_FOUNDING_TERM = 5 };
+enum { CONSENSUS_BOOTSTRAP_INDEX = 5, CONSENSUS_BOOTSTRAP_TERM = 5 };
 
 typedef struct ConsensusMember {
     uint64_t replica;
@@ -151,9 +151,9 @@ typedef struct ConsensusOps {
     void (*confirmed)(void *cookie, uint64_t request, uint64_t index);
 } ConsensusOps;
 
-/* What recovery has found of a replica. A founder has CONSENSUS_FOUNDING_INDEX and _TERM (or higher
- * ones, when the group was unreplicated before) in all of term, commit, last and state, and vote 0.
- * A replica that joins has 0 everywhere and no members: the leader sends it a snapshot.
+/* What recovery has found of a replica. A founder has CONSENSUS_BOOTSTRAP_INDEX and _TERM (or
+ * higher ones, when the group was unreplicated before) in all of term, commit, last and state, and
+ * vote 0. A replica that joins has 0 everywhere and no members: the leader sends it a snapshot.
  *
  * term, vote and commit are those of the last `vote` note. A checkpoint has them too, but with the
  * index of its state as commit, as the note may not have been durable; then notes of lower terms do

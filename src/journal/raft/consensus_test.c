@@ -29,7 +29,7 @@ static uint64_t first(void *cookie) {
 static uint64_t term(void *cookie, uint64_t index) {
     (void)cookie;
     assert_true(index <= host.last);
-    return index < host.first ? CONSENSUS_FOUNDING_TERM : host.last_term;
+    return index < host.first ? CONSENSUS_BOOTSTRAP_TERM : host.last_term;
 }
 
 static uint64_t sendable(void *cookie, uint64_t from, uint64_t to) {
@@ -89,14 +89,14 @@ static const ConsensusMember members[] = {{.replica = SELF}, {.replica = 8}, {.r
 
 static ConsensusSetup founder(size_t count) {
     memset(&host, 0, sizeof host);
-    host.first = CONSENSUS_FOUNDING_INDEX + 1;
-    host.last = CONSENSUS_FOUNDING_INDEX;
+    host.first = CONSENSUS_BOOTSTRAP_INDEX + 1;
+    host.last = CONSENSUS_BOOTSTRAP_INDEX;
     return (ConsensusSetup){
         .replica = SELF,
-        .term = CONSENSUS_FOUNDING_TERM,
-        .commit = CONSENSUS_FOUNDING_INDEX,
-        .last = CONSENSUS_FOUNDING_INDEX,
-        .state = {CONSENSUS_FOUNDING_INDEX, CONSENSUS_FOUNDING_TERM, {members, count}}};
+        .term = CONSENSUS_BOOTSTRAP_TERM,
+        .commit = CONSENSUS_BOOTSTRAP_INDEX,
+        .last = CONSENSUS_BOOTSTRAP_INDEX,
+        .state = {CONSENSUS_BOOTSTRAP_INDEX, CONSENSUS_BOOTSTRAP_TERM, {members, count}}};
 }
 
 static Consensus *open_group(size_t count) {
@@ -130,17 +130,17 @@ static void a_lone_voter_commits_what_is_durable(void **state) {
     uint64_t sync_id = pump(consensus);
     assert_int_equal(host.role, CONSENSUS_LEADER);
     assert_int_equal(host.voted, SELF);
-    assert_int_equal(host.last, CONSENSUS_FOUNDING_INDEX + 1); /* how a leader begins */
+    assert_int_equal(host.last, CONSENSUS_BOOTSTRAP_INDEX + 1); /* how a leader begins */
     assert_int_equal(consensus_propose(consensus, 3), OK);
     uint64_t second = pump(consensus);
     assert_true(second > sync_id);
     assert_int_equal(host.commit, 0);
     assert_int_equal(consensus_synced(consensus, sync_id), OK);
     assert_int_equal(pump(consensus), 0);
-    assert_int_equal(host.commit, CONSENSUS_FOUNDING_INDEX + 1);
+    assert_int_equal(host.commit, CONSENSUS_BOOTSTRAP_INDEX + 1);
     assert_int_equal(consensus_synced(consensus, second), OK);
     assert_int_equal(pump(consensus), 0);
-    assert_int_equal(host.commit, CONSENSUS_FOUNDING_INDEX + 4);
+    assert_int_equal(host.commit, CONSENSUS_BOOTSTRAP_INDEX + 4);
     consensus_close(consensus);
 }
 
@@ -150,9 +150,9 @@ static void a_vote_is_given_when_it_is_durable(void **state) {
     ConsensusMessage ask = {.type = CONSENSUS_VOTE,
                             .from = 8,
                             .to = SELF,
-                            .term = CONSENSUS_FOUNDING_TERM + 1,
-                            .index = CONSENSUS_FOUNDING_INDEX,
-                            .index_term = CONSENSUS_FOUNDING_TERM};
+                            .term = CONSENSUS_BOOTSTRAP_TERM + 1,
+                            .index = CONSENSUS_BOOTSTRAP_INDEX,
+                            .index_term = CONSENSUS_BOOTSTRAP_TERM};
     assert_int_equal(consensus_receive(consensus, &ask), OK);
     uint64_t sync_id = pump(consensus);
     assert_int_equal(host.voted, 8);
@@ -173,7 +173,7 @@ static void a_replica_without_a_vote_forgets_a_silent_leader(void **state) {
     setup.state.members = (ConsensusMembers){members + 1, 2};
     assert_int_equal(consensus_open(&setup, &ops, NULL, &consensus), OK);
     const ConsensusMessage heartbeat = {
-        .type = CONSENSUS_HEARTBEAT, .from = 8, .to = SELF, .term = CONSENSUS_FOUNDING_TERM + 1};
+        .type = CONSENSUS_HEARTBEAT, .from = 8, .to = SELF, .term = CONSENSUS_BOOTSTRAP_TERM + 1};
     for (int i = 0; i < TICKS; i++) {
         assert_int_equal(consensus_receive(consensus, &heartbeat), OK);
         assert_int_equal(consensus_tick(consensus), OK);
@@ -187,7 +187,11 @@ static void a_replica_without_a_vote_forgets_a_silent_leader(void **state) {
     consensus_close(consensus);
 }
 
-enum { RUN = 50, RUN_TERM = CONSENSUS_FOUNDING_TERM + 1, RUN_AFTER = CONSENSUS_FOUNDING_INDEX + 1 };
+enum {
+    RUN = 50,
+    RUN_TERM = CONSENSUS_BOOTSTRAP_TERM + 1,
+    RUN_AFTER = CONSENSUS_BOOTSTRAP_INDEX + 1
+};
 
 static Status receive_entries(Consensus *consensus, uint64_t index, size_t count) {
     ConsensusEntry entries[RUN];
@@ -199,7 +203,7 @@ static Status receive_entries(Consensus *consensus, uint64_t index, size_t count
                                       .term = RUN_TERM,
                                       .index = index,
                                       .index_term =
-                                          index < RUN_AFTER ? CONSENSUS_FOUNDING_TERM : RUN_TERM,
+                                          index < RUN_AFTER ? CONSENSUS_BOOTSTRAP_TERM : RUN_TERM,
                                       .commit = index + count / 2,
                                       .entries = entries,
                                       .count = count};
@@ -260,7 +264,7 @@ static void a_leader_sends_a_run_of_any_length_in_one_append(void **state) {
         const ConsensusMessage message = {.type = election[i],
                                           .from = 8,
                                           .to = SELF,
-                                          .term = i ? RUN_TERM : CONSENSUS_FOUNDING_TERM,
+                                          .term = i ? RUN_TERM : CONSENSUS_BOOTSTRAP_TERM,
                                           .index = host.last};
         assert_int_equal(consensus_receive(consensus, &message), OK);
         pump_and_sync(consensus);
@@ -289,7 +293,7 @@ static void a_late_rejection_takes_no_acknowledgement_back(void **state) {
     (void)state;
     Consensus *consensus = open_group(2);
     hear(consensus,
-         (ConsensusMessage){.type = CONSENSUS_TIMEOUT_NOW, .term = CONSENSUS_FOUNDING_TERM});
+         (ConsensusMessage){.type = CONSENSUS_TIMEOUT_NOW, .term = CONSENSUS_BOOTSTRAP_TERM});
     hear(consensus, (ConsensusMessage){.type = CONSENSUS_VOTE_REPLY});
     const uint64_t matched = host.last;
     hear(consensus, (ConsensusMessage){.type = CONSENSUS_APPEND_REPLY, .index = matched});
@@ -329,8 +333,8 @@ static void what_is_lost_ends_the_replica_and_is_told(void **state) {
     ConsensusMessage message = {.type = CONSENSUS_HEARTBEAT,
                                 .from = 8,
                                 .to = SELF,
-                                .term = CONSENSUS_FOUNDING_TERM + 1,
-                                .commit = CONSENSUS_FOUNDING_INDEX + 3};
+                                .term = CONSENSUS_BOOTSTRAP_TERM + 1,
+                                .commit = CONSENSUS_BOOTSTRAP_INDEX + 3};
     assert_int_equal(consensus_receive(consensus, &message), ERR_CORRUPT);
     assert_string_equal(consensus_why(consensus), "entry 8 was acknowledged, the last one is 5");
     assert_int_equal(consensus_tick(consensus), ERR_CORRUPT);

@@ -199,10 +199,10 @@ Status journal_replicate(Journal *journal, JournalGroup *group, const ReplicaSet
     if (is_founder) {
         ASSERT(setup->index == 0 || setup->index >= index_before);
         state.index = setup->index ? setup->index : index_before;
-        if (state.index < CONSENSUS_FOUNDING_INDEX)
-            state.index = CONSENSUS_FOUNDING_INDEX;
+        if (state.index < CONSENSUS_BOOTSTRAP_INDEX)
+            state.index = CONSENSUS_BOOTSTRAP_INDEX;
         state.commit = state.index;
-        state.term = state.index_term = setup->term ? setup->term : CONSENSUS_FOUNDING_TERM;
+        state.term = state.index_term = setup->term ? setup->term : CONSENSUS_BOOTSTRAP_TERM;
     }
     Replica *replica = replica_new(journal, group, &state, false);
     replica->created_at = setup->is_later ? CREATION_NOT_DURABLE : 0;

@@ -28,7 +28,7 @@ typedef struct ReplicaSetup {
     bool is_repeat;
     bool has_forgotten; /* the store is known to have had this replica */
     bool is_later;      /* this store may hold records of an earlier replica of the group */
-    uint64_t term;      /* of a group that is founded anew; else 0 */
+    uint64_t term;      /* of a group that is bootstrapped anew; else 0 */
 } ReplicaSetup;
 
 /* Makes a registered group replicated, beginning with its state as it is. No entry may be in flight

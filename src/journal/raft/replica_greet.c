@@ -8,7 +8,7 @@ static void greet(Replica *replica, uint64_t to) {
 }
 
 static bool is_unled_so_far(const Replica *replica) {
-    return !replica_is_damaged(replica) && replica->noted.term == CONSENSUS_FOUNDING_TERM;
+    return !replica_is_damaged(replica) && replica->noted.term == CONSENSUS_BOOTSTRAP_TERM;
 }
 
 void replica_greet_founders(Replica *replica) {

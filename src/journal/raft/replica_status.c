@@ -138,7 +138,7 @@ bool journal_replica_status(const JournalGroup *group, ReplicaStatus *out_status
         .applied = group->index_applied,
         .lag = told > group->index_applied ? told - group->index_applied : 0,
         .is_damaged = replica_is_damaged(replica),
-        .had_leader = replica->leader != 0 || replica->applied_term > CONSENSUS_FOUNDING_TERM,
+        .had_leader = replica->leader != 0 || replica->applied_term > CONSENSUS_BOOTSTRAP_TERM,
         .keeps_up = keeps_up(replica),
     };
     list_peers(replica, out_status);

@@ -62,7 +62,7 @@ static bool check_server(ApiCall *call) {
     const Catalog *catalog = call->js->catalog;
     Buf text = {0};
 
-    if (catalog_is_founding(catalog) || catalog_is_shut_out(catalog))
+    if (catalog_is_bootstrapping(catalog) || catalog_is_shut_out(catalog))
         return refuse(call, JSClusterNotAvailErr,
                       "this server has not joined JetStream: connect to one that has");
     if (!members_have_clusters(catalog->members))

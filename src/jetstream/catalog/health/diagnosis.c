@@ -411,7 +411,7 @@ Diagnosis *diagnosis_new(const Catalog *catalog, DiagnosisQuery query) {
 }
 
 Diagnosis *diagnosis_new_with(const Catalog *catalog, DiagnosisQuery query, unsigned parts) {
-    if (!catalog->members && !catalog_is_founding(catalog))
+    if (!catalog->members && !catalog_is_bootstrapping(catalog))
         return NULL;
     Arena *arena = arena_new_small();
     Diagnosis *diagnosis = arena_zalloc(arena, sizeof *diagnosis);

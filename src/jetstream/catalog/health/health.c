@@ -56,7 +56,7 @@ static GroupReasons judge_meta(const Catalog *catalog, HealthScope scope) {
     ReplicaStatus status;
 
     if (!catalog->members)
-        return catalog_is_founding(catalog) ? REASON_NO_LEADER : GROUP_SETTLED;
+        return catalog_is_bootstrapping(catalog) ? REASON_NO_LEADER : GROUP_SETTLED;
     if (!journal_replica_status(&catalog->group, &status))
         return REASON_NO_LEADER;
     status.keeps_up &= !start_wait_holds_streams(catalog);

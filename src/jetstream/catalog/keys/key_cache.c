@@ -229,7 +229,7 @@ static void on_read_ready(JournalRead *ready) {
 static void ask_meta_group(Catalog *catalog, CatalogRead *read) {
     list_remove(&read->read.link);
     /* The journal would take a server that has yet to get its replica for a single one. */
-    if (!catalog->group.replica && (catalog->members || catalog_is_founding(catalog)))
+    if (!catalog->group.replica && (catalog->members || catalog_is_bootstrapping(catalog)))
         return;
     read->repeat_ns = catalog->js->home->now_ns + KEY_LEASE_NS;
     journal_confirm(catalog->js->journal, &catalog->group, &read->read);

@@ -32,7 +32,7 @@
 /* Between two reports to the others. */
 #define REPORT_NS ((uint64_t)1 * NS_PER_S)
 /* Reports come so often while there is no cluster yet. */
-#define FOUNDING_REPORT_NS ((uint64_t)200 * NS_PER_MS)
+#define BOOTSTRAP_REPORT_NS ((uint64_t)200 * NS_PER_MS)
 
 static void on_timer(Timer *timer) {
     CatalogCluster *cluster = CONTAINER_OF(timer, CatalogCluster, timer);
@@ -61,12 +61,12 @@ static void on_timer(Timer *timer) {
     advise_lost_quorums(cluster->catalog);
     catalog_settle(cluster->catalog); /* a whole state that was taken has no entries that would */
     if (!cluster->catalog->members && !cluster->is_promising)
-        promise_consider_founding(cluster);
+        promise_consider_bootstrap(cluster);
     join_tick(cluster);
 
     timer_set(home, timer,
-              catalog_is_founding(cluster->catalog)
-                  ? home->now_ns + FOUNDING_REPORT_NS
+              catalog_is_bootstrapping(cluster->catalog)
+                  ? home->now_ns + BOOTSTRAP_REPORT_NS
                   : clock_next_multiple_ns(home->now_ns, REPORT_NS));
 }
 

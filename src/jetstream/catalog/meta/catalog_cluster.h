@@ -3,7 +3,7 @@
 
 #include "io/clock.h"
 #include "jetstream/catalog/catalog_private.h"
-#include "jetstream/catalog/meta/founding.h"
+#include "jetstream/catalog/meta/bootstrap.h"
 #include "jetstream/catalog/meta/link_watch.h"
 #include "jetstream/catalog/meta/meta_members.h"
 #include "jetstream/catalog/meta/stream_sizes.h"
@@ -17,7 +17,7 @@
 enum { NEIGHBOURS_MAX = META_SEATS_MAX };
 
 typedef struct Neighbour {
-    FoundingServer facts; /* its name and cluster name are owned */
+    BootstrapServer facts; /* its name and cluster name are owned */
     uint64_t heard_ns;
     bool has_begun;                           /* it has a replica of its cluster's meta group */
     bool has_leader;                          /* of that group */
@@ -39,7 +39,8 @@ struct CatalogCluster {
     OwnDisk disk;
     LinkWatch links;
     SizeReports sizes;
-    uint64_t single_id; /* JetStreamIdentity.id of a single server, and of the cluster it founds */
+    uint64_t
+        single_id; /* JetStreamIdentity.id of a single server, and of the cluster it bootstraps */
     StoreFate store_fate;
     Buf trouble;          /* catalog_write_join_trouble at the last tick */
     uint64_t warning_ns;  /* when that is logged next */
@@ -71,9 +72,9 @@ void join_yield(CatalogCluster *cluster, Slice name);
 bool join_is_spoke(const CatalogCluster *cluster);
 
 /* catalog_neighbours.c */
-FoundingServer neighbours_own_facts(const CatalogCluster *cluster);
+BootstrapServer neighbours_own_facts(const CatalogCluster *cluster);
 /* The facts of those that are online; returns how many. */
-size_t neighbours_list_online(const CatalogCluster *cluster, FoundingServer out[NEIGHBOURS_MAX]);
+size_t neighbours_list_online(const CatalogCluster *cluster, BootstrapServer out[NEIGHBOURS_MAX]);
 /* Proposes that a server joins. Of two such entries the first counts. */
 void neighbours_propose_member(Catalog *catalog, Slice name, uint64_t store);
 void neighbour_done(Neighbour *neighbour);
@@ -93,8 +94,8 @@ uint64_t promise_new_id(const CatalogCluster *cluster);
 /* Sends CATALOG_INVITE, with the members that this server knows. */
 void promise_invite(const CatalogCluster *cluster, Slice name);
 void promise_on_invite(CatalogCluster *cluster, Slice body);
-/* For a server without a promise: it founds a cluster if it is its turn. */
-void promise_consider_founding(CatalogCluster *cluster);
+/* For a server without a promise: it bootstraps a cluster if it is its turn. */
+void promise_consider_bootstrap(CatalogCluster *cluster);
 /* A promise leads to a replica of the meta group, or is given up. */
 void promise_judge(CatalogCluster *cluster);
 /* On a member without a replica of the catalog, this says that the log has entries of the meta

@@ -12,8 +12,8 @@
 /* ---- another JetStream ---- */
 
 /* Adds the neighbours that have the same meta group as server, which may be one of them. */
-static FoundingSide side_of(const CatalogCluster *cluster, const FoundingServer *server) {
-    FoundingSide side = {server->cluster, 1, server->has_streams};
+static BootstrapSide side_of(const CatalogCluster *cluster, const BootstrapServer *server) {
+    BootstrapSide side = {server->cluster, 1, server->has_streams};
 
     for (size_t i = 0; server->cluster && i < cluster->count; i++) {
         const Neighbour *other = &cluster->all[i];
@@ -25,18 +25,18 @@ static FoundingSide side_of(const CatalogCluster *cluster, const FoundingServer 
     return side;
 }
 
-/* The worst outcome for this server. *out_other, the cause, is set unless that is FOUNDING_STAYS.
+/* The worst outcome for this server. *out_other, the cause, is set unless that is BOOTSTRAP_STAYS.
  */
-static FoundingOutcome compare_sides(const CatalogCluster *cluster, const Neighbour **out_other) {
-    const FoundingServer own = neighbours_own_facts(cluster);
-    FoundingOutcome worst = FOUNDING_STAYS;
+static BootstrapOutcome compare_sides(const CatalogCluster *cluster, const Neighbour **out_other) {
+    const BootstrapServer own = neighbours_own_facts(cluster);
+    BootstrapOutcome worst = BOOTSTRAP_STAYS;
 
     for (size_t i = 0; i < cluster->count; i++) {
         const Neighbour *other = &cluster->all[i];
         if (!neighbour_is_online(cluster, other) || !neighbour_is_foreign(cluster, other))
             continue;
-        FoundingOutcome outcome =
-            founding_compare(side_of(cluster, &own), side_of(cluster, &other->facts));
+        BootstrapOutcome outcome =
+            bootstrap_compare(side_of(cluster, &own), side_of(cluster, &other->facts));
         if (outcome > worst) {
             worst = outcome;
             *out_other = other;
@@ -47,7 +47,7 @@ static FoundingOutcome compare_sides(const CatalogCluster *cluster, const Neighb
 
 bool join_is_outnumbered(const CatalogCluster *cluster) {
     const Neighbour *other;
-    return compare_sides(cluster, &other) != FOUNDING_STAYS;
+    return compare_sides(cluster, &other) != BOOTSTRAP_STAYS;
 }
 
 static void write_conflict(const CatalogCluster *cluster, const Neighbour *other, Buf *out) {
@@ -108,7 +108,7 @@ static void consider_yielding(CatalogCluster *cluster) {
 
     if (group->home->now_ns - cluster->newest_ns >=
             (is_behind ? NEIGHBOUR_SILENCE_NS / 2 : NEIGHBOURS_QUIET_NS) &&
-        compare_sides(cluster, &other) == FOUNDING_YIELDS)
+        compare_sides(cluster, &other) == BOOTSTRAP_YIELDS)
         join_yield(cluster, other->facts.name);
 }
 
@@ -147,24 +147,24 @@ static void write_awaited(const CatalogCluster *cluster, const Neighbour *other,
 }
 
 typedef struct Present {
-    FoundingServer own, others[NEIGHBOURS_MAX];
+    BootstrapServer own, others[NEIGHBOURS_MAX];
     size_t count; /* of the others */
 } Present;
 
 /* This server is the first; NULL: position is past the last. */
-static const FoundingServer *present_at(const Present *all, size_t position) {
+static const BootstrapServer *present_at(const Present *all, size_t position) {
     if (position > all->count)
         return NULL;
     return position ? &all->others[position - 1] : &all->own;
 }
 
 static bool write_missing_servers(const Present *all, Buf *out) {
-    const FoundingServer *widest = NULL, *one;
+    const BootstrapServer *widest = NULL, *one;
     uint32_t present = 0;
 
     for (size_t i = 0; (one = present_at(all, i)) != NULL; i++) {
         uint32_t count =
-            founding_count_servers(&all->own, all->others, all->count, one->cluster_name);
+            bootstrap_count_servers(&all->own, all->others, all->count, one->cluster_name);
         if (count < one->named && (!widest || one->named > widest->named)) {
             widest = one;
             present = count;
@@ -188,8 +188,8 @@ static bool write_missing_servers(const Present *all, Buf *out) {
 }
 
 static bool write_missing_clusters(const JetStream *js, const Present *all, Buf *out) {
-    const uint32_t present = founding_count_clusters(&all->own, all->others, all->count);
-    const FoundingServer *widest = NULL, *one;
+    const uint32_t present = bootstrap_count_clusters(&all->own, all->others, all->count);
+    const BootstrapServer *widest = NULL, *one;
     size_t count = 0;
 
     for (size_t i = 0; !widest && (one = present_at(all, i)) != NULL; i++)
@@ -205,7 +205,7 @@ static bool write_missing_clusters(const JetStream *js, const Present *all, Buf 
                              ? js->remote_ops->other_clusters(js->remote_ops->cookie, &count)
                              : NULL;
     for (size_t i = 0; i < count; i++)
-        if (founding_count_servers(&all->own, all->others, all->count, names[i]) == 0)
+        if (bootstrap_count_servers(&all->own, all->others, all->count, names[i]) == 0)
             buf_printf(out, "; \"%.*s\" is not", SLICE_ARG(names[i]));
     return true;
 }
@@ -271,7 +271,7 @@ bool catalog_write_join_trouble(const Catalog *catalog, Buf *out) {
 
     if (!cluster)
         return false;
-    if (compare_sides(cluster, &other) != FOUNDING_STAYS) {
+    if (compare_sides(cluster, &other) != BOOTSTRAP_STAYS) {
         write_conflict(cluster, other, out);
         return true;
     }
@@ -280,7 +280,7 @@ bool catalog_write_join_trouble(const Catalog *catalog, Buf *out) {
         return true;
     if (catalog->members)
         return !journal_leader(&catalog->group) && write_wrong_name(catalog, out);
-    if (!catalog_is_founding(catalog))
+    if (!catalog_is_bootstrapping(catalog))
         return false;
     other = find_awaited(cluster);
     if (!other)
@@ -309,7 +309,8 @@ void join_tick(CatalogCluster *cluster) {
 
     if (cluster->store_fate != STORE_IN_USE)
         return;
-    if (!catalog->members && !catalog_is_founding(catalog)) /* no other server is expected now */
+    if (!catalog->members &&
+        !catalog_is_bootstrapping(catalog)) /* no other server is expected now */
         catalog_release_all(catalog);
     if (catalog->js->home->now_ns - cluster->newest_ns >= FIRST_WARNING_NS)
         log_conflicts(cluster);
@@ -326,7 +327,7 @@ void join_announce(const CatalogCluster *cluster) {
 
     if (catalog->members && neighbours_has_own_jetstream(cluster))
         identity.id = meta_seat_identity(catalog);
-    else if (!catalog->members && !catalog_is_founding(catalog))
+    else if (!catalog->members && !catalog_is_bootstrapping(catalog))
         identity.id = cluster->single_id;
     remote->announce(remote->cookie, identity);
 }

@@ -36,9 +36,9 @@ typedef struct __attribute__((packed)) ReportTail {
     uint8_t has_failed_disk, is_memory_full;
 } ReportTail;
 
-FoundingServer neighbours_own_facts(const CatalogCluster *cluster) {
+BootstrapServer neighbours_own_facts(const CatalogCluster *cluster) {
     const Catalog *catalog = cluster->catalog;
-    return (FoundingServer){
+    return (BootstrapServer){
         .name = lone_member_name(catalog),
         .store = cluster->store,
         .cluster = catalog->members ? members_cluster(catalog->members) : 0,
@@ -52,7 +52,7 @@ FoundingServer neighbours_own_facts(const CatalogCluster *cluster) {
     };
 }
 
-size_t neighbours_list_online(const CatalogCluster *cluster, FoundingServer out[NEIGHBOURS_MAX]) {
+size_t neighbours_list_online(const CatalogCluster *cluster, BootstrapServer out[NEIGHBOURS_MAX]) {
     size_t count = 0;
 
     for (size_t i = 0; i < cluster->count; i++)
@@ -75,7 +75,7 @@ static void append_text(Buf *out, Slice text) {
 void neighbours_tell_report(const CatalogCluster *cluster) {
     const Catalog *catalog = cluster->catalog;
     const JetStreamOptions *options = catalog->js->options;
-    FoundingServer own = neighbours_own_facts(cluster);
+    BootstrapServer own = neighbours_own_facts(cluster);
     const ServerRoom room = usage_server_room(catalog->js);
     const ReportTail tail = {room.stored[STORAGE_FILE],
                              room.stored[STORAGE_MEMORY],
@@ -260,7 +260,7 @@ bool neighbours_is_foreign(const CatalogCluster *cluster, Slice name) {
 }
 
 /* A made-up name may differ between the servers of one cluster, but not with a gateway. */
-static void note_cluster_name(const Catalog *catalog, FoundingServer *facts, Slice name) {
+static void note_cluster_name(const Catalog *catalog, BootstrapServer *facts, Slice name) {
     if (!jetstream_has_gateway(catalog->js) || slice_equal(facts->cluster_name, name))
         return;
     mem_free((char *)(uintptr_t)facts->cluster_name.ptr);
@@ -268,7 +268,7 @@ static void note_cluster_name(const Catalog *catalog, FoundingServer *facts, Sli
 }
 
 /* The tail begins with a whole ReportState. */
-static void read_report_tail(Slice tail, MemberReport *report, FoundingServer *facts) {
+static void read_report_tail(Slice tail, MemberReport *report, BootstrapServer *facts) {
     ReportState state;
     ReportTail last;
 
@@ -310,10 +310,10 @@ void neighbours_on_report(CatalogCluster *cluster, Slice name, Slice body) {
     if (!neighbour)
         return;
     bool is_back = catalog->js->home->now_ns - neighbour->heard_ns > NEIGHBOUR_SILENCE_NS;
-    if (is_back) /* after a pause old reports arrive first: nobody founds on these */
+    if (is_back) /* after a pause old reports arrive first: nobody bootstraps on these */
         cluster->newest_ns = catalog->js->home->now_ns;
     neighbour->heard_ns = catalog->js->home->now_ns;
-    neighbour->facts = (FoundingServer){
+    neighbour->facts = (BootstrapServer){
         .name = neighbour->facts.name,
         .store = head.store,
         .cluster = head.cluster,

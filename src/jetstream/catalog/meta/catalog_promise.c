@@ -1,4 +1,4 @@
-/* The promise that makes a server a member of a cluster (founding.h). */
+/* The promise that makes a server a member of a cluster (bootstrap.h). */
 #include <string.h>
 
 #include "base/bytes.h"
@@ -8,7 +8,7 @@
 #include "journal/raft/replica.h"
 
 /* A server with streams waits so long for configured servers that are not there. */
-#define FOUNDING_WAIT_NS ((uint64_t)5 * NS_PER_S)
+#define BOOTSTRAP_WAIT_NS ((uint64_t)5 * NS_PER_S)
 
 /* Behind it: members_save, and in a super-cluster members_save_clusters. */
 typedef struct __attribute__((packed)) InviteHead {
@@ -28,7 +28,7 @@ static void write_promise(Buf *out, const Members *members, uint64_t index, uint
 void promise_invite(const CatalogCluster *cluster, Slice name) {
     const Catalog *catalog = cluster->catalog;
     Buf body = {0};
-    write_promise(&body, catalog->members, catalog->founding_index, catalog->founders);
+    write_promise(&body, catalog->members, catalog->bootstrap_index, catalog->founders);
     catalog->js->remote_ops->tell(catalog->js->remote_ops->cookie, name, CATALOG_INVITE,
                                   buf_slice(&body));
     buf_done(&body);
@@ -47,19 +47,19 @@ uint64_t promise_new_id(const CatalogCluster *cluster) {
     return (rand_u64(&cluster->catalog->js->home->rand) >> 1) + 1;
 }
 
-/* For a founding by all servers, of which this one is the first. */
-static void record_clusters(Members *members, const JetStream *js, const FoundingServer *others,
+/* For a bootstrap by all servers, of which this one is the first. */
+static void record_clusters(Members *members, const JetStream *js, const BootstrapServer *others,
                             const size_t *chosen, size_t other_count) {
-    const FoundingServer own = {.cluster_name = js->options->cluster_name};
+    const BootstrapServer own = {.cluster_name = js->options->cluster_name};
 
-    if (!jetstream_has_gateway(js) || founding_count_clusters(&own, others, other_count) == 1)
+    if (!jetstream_has_gateway(js) || bootstrap_count_clusters(&own, others, other_count) == 1)
         return;
     members_record_cluster(members, 1, own.cluster_name);
     for (size_t i = 1; i <= other_count; i++)
         members_record_cluster(members, (uint32_t)i + 1, others[chosen[i]].cluster_name);
 }
 
-static void found(CatalogCluster *cluster, const FoundingServer *others, const size_t *chosen,
+static void found(CatalogCluster *cluster, const BootstrapServer *others, const size_t *chosen,
                   size_t count, size_t own) {
     const JetStream *js = cluster->catalog->js;
     uint64_t index = cluster->catalog->group.index_last;
@@ -70,7 +70,7 @@ static void found(CatalogCluster *cluster, const FoundingServer *others, const s
 
     Members *members = members_new(id, js->options->server_name, cluster->store);
     for (size_t i = 0; i < count; i++) {
-        const FoundingServer *one = &others[chosen[i]];
+        const BootstrapServer *one = &others[chosen[i]];
         if (chosen[i] == own) {
             members_add(members, (uint32_t)i + 1, cluster->store, js->options->server_name);
             continue;
@@ -95,8 +95,8 @@ static bool awaits_streams(const CatalogCluster *cluster) {
     return false;
 }
 
-void promise_consider_founding(CatalogCluster *cluster) {
-    FoundingServer others[NEIGHBOURS_MAX], own = neighbours_own_facts(cluster);
+void promise_consider_bootstrap(CatalogCluster *cluster) {
+    BootstrapServer others[NEIGHBOURS_MAX], own = neighbours_own_facts(cluster);
     size_t chosen[NEIGHBOURS_MAX + 1], chosen_count = 0;
     uint64_t now_ns = cluster->catalog->js->home->now_ns;
 
@@ -104,31 +104,31 @@ void promise_consider_founding(CatalogCluster *cluster) {
         return;
 
     size_t count = neighbours_list_online(cluster, others);
-    FoundingStep step =
-        founding_decide(&own, others, count, now_ns - cluster->alone_since_ns > FOUNDING_WAIT_NS,
-                        chosen, &chosen_count);
+    BootstrapStep step =
+        bootstrap_decide(&own, others, count, now_ns - cluster->alone_since_ns > BOOTSTRAP_WAIT_NS,
+                         chosen, &chosen_count);
     if (!own.has_streams && awaits_streams(cluster))
         return;
-    if (step == FOUNDING_FOUND)
+    if (step == BOOTSTRAP_START)
         found(cluster, others, chosen, chosen_count, count);
 }
 
-bool catalog_is_founding(const Catalog *catalog) {
+bool catalog_is_bootstrapping(const Catalog *catalog) {
     const CatalogCluster *cluster = catalog->cluster;
     if (!cluster || catalog->members)
         return false;
-    FoundingServer own = neighbours_own_facts(cluster);
+    BootstrapServer own = neighbours_own_facts(cluster);
     return !own.has_streams && (cluster->count > 0 || own.named > 1 || own.other_clusters > 0);
 }
 
 /* Servers of an older release begin without waiting for promises, so the cluster may have been
- * founded twice. Both meta groups use the same replica ids, so this one must not speak. */
+ * bootstrapped twice. Both meta groups use the same replica ids, so this one must not speak. */
 void promise_check_founders(CatalogCluster *cluster) {
     Catalog *catalog = cluster->catalog;
     uint32_t foreign = 0;
 
     for (size_t i = 0; i < cluster->count; i++) {
-        const FoundingServer *other = &cluster->all[i].facts;
+        const BootstrapServer *other = &cluster->all[i].facts;
         uint32_t number = members_number_of(catalog->members, other->name, other->store);
         foreign += number && number <= catalog->founders && other->cluster &&
                    other->cluster != members_cluster(catalog->members);
@@ -159,7 +159,7 @@ static bool was_given_up(const Catalog *catalog, Slice invitation) {
 }
 
 void promise_on_invite(CatalogCluster *cluster, Slice body) {
-    FoundingServer own = neighbours_own_facts(cluster);
+    BootstrapServer own = neighbours_own_facts(cluster);
     if (was_given_up(cluster->catalog, body))
         return;
     if (own.cluster == 0 && !own.has_streams && !cluster->is_promising)
@@ -169,8 +169,8 @@ void promise_on_invite(CatalogCluster *cluster, Slice body) {
 }
 
 bool promise_has_lost_creation(const Catalog *catalog) {
-    return catalog->group.index_last > catalog->founding_index &&
-           catalog->group.index_last > CONSENSUS_FOUNDING_INDEX;
+    return catalog->group.index_last > catalog->bootstrap_index &&
+           catalog->group.index_last > CONSENSUS_BOOTSTRAP_INDEX;
 }
 
 /* Nothing of the catalog is under way. */
@@ -183,7 +183,7 @@ static void on_drained(JournalGroup *group, void *cookie) {
         .replica = replica_of(own, 1),
         .members = {list, own <= catalog->founders ? count : 0}, /* else it gets a snapshot */
         .is_later = own > catalog->founders,
-        .index = catalog->founding_index,
+        .index = catalog->bootstrap_index,
         .stands_first = own == 1,
         .is_repeat = catalog->cluster->is_repeating,
     };
@@ -213,16 +213,16 @@ static uint32_t count_founders(const Catalog *catalog, const char *cluster_name)
     return count;
 }
 
-static bool is_in(const FoundingServer *server, const char *cluster_name) {
+static bool is_in(const BootstrapServer *server, const char *cluster_name) {
     return !cluster_name || slice_equal(server->cluster_name, slice_of_text(cluster_name));
 }
 
-static FoundingTally count_promises(const CatalogCluster *cluster, const char *cluster_name) {
+static BootstrapTally count_promises(const CatalogCluster *cluster, const char *cluster_name) {
     const Catalog *catalog = cluster->catalog;
-    FoundingServer own = neighbours_own_facts(cluster);
-    FoundingTally tally = {.founders = count_founders(catalog, cluster_name),
-                           .named = is_in(&own, cluster_name) ? own.named : 0,
-                           .promised = is_in(&own, cluster_name)};
+    BootstrapServer own = neighbours_own_facts(cluster);
+    BootstrapTally tally = {.founders = count_founders(catalog, cluster_name),
+                            .named = is_in(&own, cluster_name) ? own.named : 0,
+                            .promised = is_in(&own, cluster_name)};
 
     tally.has_begun = members_own_number(catalog->members) > catalog->founders || own.has_streams ||
                       promise_has_lost_creation(catalog);
@@ -243,15 +243,15 @@ static FoundingTally count_promises(const CatalogCluster *cluster, const char *c
     return tally;
 }
 
-/* Foundings that have only one cluster in common exclude each other too. */
-static FoundingFate judge_each_cluster(const CatalogCluster *cluster) {
+/* Bootstraps that have only one cluster in common exclude each other too. */
+static BootstrapFate judge_each_cluster(const CatalogCluster *cluster) {
     const Members *members = cluster->catalog->members;
-    FoundingFate fate = FOUNDING_BEGINS;
+    BootstrapFate fate = BOOTSTRAP_BEGINS;
 
     for (size_t i = 0; i == 0 || members_cluster_name_at(members, i); i++) {
-        const FoundingTally tally = count_promises(cluster, members_cluster_name_at(members, i));
-        const FoundingFate of_one = founding_judge(&tally);
-        if (of_one != FOUNDING_BEGINS && fate != FOUNDING_FAILS)
+        const BootstrapTally tally = count_promises(cluster, members_cluster_name_at(members, i));
+        const BootstrapFate of_one = bootstrap_judge(&tally);
+        if (of_one != BOOTSTRAP_BEGINS && fate != BOOTSTRAP_FAILS)
             fate = of_one;
     }
     return fate;
@@ -268,11 +268,11 @@ void promise_judge(CatalogCluster *cluster) {
 
     if (!catalog->members || catalog->group.replica || cluster->is_beginning)
         return;
-    FoundingFate fate = judge_each_cluster(cluster);
-    if (fate == FOUNDING_BEGINS) {
+    BootstrapFate fate = judge_each_cluster(cluster);
+    if (fate == BOOTSTRAP_BEGINS) {
         cluster->is_beginning = true;
         journal_pause(catalog->js->journal, &catalog->group, on_drained, NULL);
-    } else if (fate == FOUNDING_FAILS) {
+    } else if (fate == BOOTSTRAP_FAILS) {
         LOG_INFO("JetStream gives up a cluster that never began", "servers=%u", catalog->founders);
         give_up_promise(catalog);
         cluster->is_promising = cluster->is_repeating = false;
@@ -305,14 +305,14 @@ Status catalog_load_promise(Catalog *catalog, Slice *from, bool may_have_cluster
         return ERR_CORRUPT;
     }
     catalog->members = members;
-    catalog->founding_index = head.index;
+    catalog->bootstrap_index = head.index;
     catalog->founders = head.founders;
     catalog_tell_servers(catalog);
     return OK;
 }
 
 void catalog_save_promise(const Catalog *catalog, Buf *out) {
-    write_promise(out, catalog->members, catalog->founding_index, catalog->founders);
+    write_promise(out, catalog->members, catalog->bootstrap_index, catalog->founders);
 }
 
 void catalog_refuse_promise(Catalog *catalog) {

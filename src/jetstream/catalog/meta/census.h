@@ -43,7 +43,7 @@ typedef struct Census {
     unsigned unheard_read; /* bits: read replicas that are not lost, and do not report */
     unsigned whole_read;   /* bits: those that have reported a log without damage */
     uint64_t term;         /* the highest that was reported */
-    bool has_seed;         /* one replica is to found the group */
+    bool has_seed;         /* one replica is to bootstrap the group */
     /* The seed of the last rescue is absent, and no reported log goes on from it. The seed may have
      * acknowledged messages alone. */
     bool misses_seed;

@@ -19,7 +19,7 @@ static uint8_t committed_level(const Catalog *catalog) {
     return catalog->members ? members_committed_level(catalog->members) : 0;
 }
 
-/* A single server commits no level, and may bring keys into the cluster that it founds. */
+/* A single server commits no level, and may bring keys into the cluster that it bootstraps. */
 static uint8_t required_level(const Catalog *catalog) {
     const uint8_t committed = committed_level(catalog);
     return committed < RECOVERY_LEVEL && catalog_key_count(catalog) ? RECOVERY_LEVEL : committed;
@@ -123,7 +123,7 @@ void cluster_level_tick(Catalog *catalog) {
 /* ---- servers below it ---- */
 
 bool cluster_level_refuses(Catalog *catalog, Neighbour *neighbour, uint8_t level) {
-    const FoundingServer *server = &neighbour->facts;
+    const BootstrapServer *server = &neighbour->facts;
     const bool is_outdated = level < required_level(catalog);
     const Member *member = members_find(
         catalog->members, members_number_of(catalog->members, server->name, server->store));

@@ -166,7 +166,7 @@ uint32_t members_leader(const Members *members);
 /* Since this server started. */
 bool members_have_had_leader(const Members *members);
 
-/* Replicas of the meta group as it was founded: of the servers up to that number. */
+/* Replicas of the meta group as it was bootstrapped: of the servers up to that number. */
 size_t members_founders(const Members *members, uint32_t last, ConsensusMember *list, size_t max);
 
 /* What a member reports each second. members_report copies it. */

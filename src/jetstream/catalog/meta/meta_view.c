@@ -19,7 +19,7 @@ static void add_members(const Catalog *catalog, MetaView *view) {
 }
 
 void meta_view_take(const Catalog *catalog, MetaView *out_view) {
-    *out_view = (MetaView){.is_clustered = catalog->members || catalog_is_founding(catalog)};
+    *out_view = (MetaView){.is_clustered = catalog->members || catalog_is_bootstrapping(catalog)};
     if (!out_view->is_clustered)
         return;
     out_view->cluster = catalog->js->options->cluster_name;

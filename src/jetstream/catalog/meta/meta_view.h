@@ -13,7 +13,7 @@ typedef struct MetaView {
     int64_t led_ns;                       /* wall: since when this server leads, if it does */
     size_t pending;                       /* API requests that wait for a leader */
     uint64_t log_bytes;                   /* of the entries that followers can still be sent */
-    GroupView group;                      /* zero while the cluster is being founded */
+    GroupView group;                      /* zero while the cluster is being bootstrapped */
     uint64_t reported[REPLICA_PEERS_MAX]; /* the last index that each of group.peers reported */
 } MetaView;
 

@@ -30,13 +30,13 @@ static Slice reported_or_own(const Catalog *catalog, Slice reported) {
     return jetstream_has_gateway(catalog->js) ? reported : catalog->js->options->cluster_name;
 }
 
-bool super_cluster_concerns(const Catalog *catalog, const FoundingServer *server) {
+bool super_cluster_concerns(const Catalog *catalog, const BootstrapServer *server) {
     return members_have_clusters(catalog->members) ||
            !slice_equal(reported_or_own(catalog, server->cluster_name),
                         catalog->js->options->cluster_name);
 }
 
-const Member *super_cluster_find_namesake(const Catalog *catalog, const FoundingServer *server) {
+const Member *super_cluster_find_namesake(const Catalog *catalog, const BootstrapServer *server) {
     const Member *member;
 
     if (!catalog->members || !super_cluster_concerns(catalog, server) ||
@@ -84,7 +84,7 @@ static Slice find_outdated(const Catalog *catalog) {
 }
 
 void super_cluster_admit(Catalog *catalog, Neighbour *neighbour, uint8_t level) {
-    const FoundingServer *server = &neighbour->facts;
+    const BootstrapServer *server = &neighbour->facts;
     const Slice cluster = reported_or_own(catalog, server->cluster_name);
     const Member *namesake = super_cluster_find_namesake(catalog, server);
 

@@ -9,13 +9,13 @@
 Slice super_cluster_name_of(const Catalog *catalog, uint32_t server);
 
 /* That server has to join by super_cluster_admit. */
-bool super_cluster_concerns(const Catalog *catalog, const FoundingServer *server);
+bool super_cluster_concerns(const Catalog *catalog, const BootstrapServer *server);
 /* For the meta leader: proposes the next entry that lets the server join, or logs why it cannot.
  * level: of its release. */
 void super_cluster_admit(Catalog *catalog, Neighbour *neighbour, uint8_t level);
 /* The member of another cluster whose name that server has. Such a server does not replace the
  * member, as one of its own cluster would. NULL: there is none. */
-const Member *super_cluster_find_namesake(const Catalog *catalog, const FoundingServer *server);
+const Member *super_cluster_find_namesake(const Catalog *catalog, const BootstrapServer *server);
 /* Each second: the meta leader records members that came back in another cluster. */
 void super_cluster_tick(Catalog *catalog);
 /* RECORD_SERVER_CLUSTER */

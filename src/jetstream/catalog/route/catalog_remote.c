@@ -130,7 +130,7 @@ bool catalog_route(Catalog *catalog, ApiCall *call) {
         return true;
     }
     if (!catalog->members) {
-        if (!catalog_is_founding(catalog))
+        if (!catalog_is_bootstrapping(catalog))
             return false;
         catalog_hold(catalog, call);
         return true;

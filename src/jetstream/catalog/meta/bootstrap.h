@@ -1,4 +1,4 @@
-/* Founding: the bootstrap of a meta group. It decides when servers with the same cluster name found
+/* The bootstrap of a meta group. It decides when servers with the same cluster name found
  * one, and who its members are. Pure: no clock, no I/O.
  *
  * Empty servers wait for all that their routes name, as an absent one may have the data. A server
@@ -20,7 +20,7 @@
 #include "base/slice.h"
 
 /* What a server reports for the bootstrap. */
-typedef struct FoundingServer {
+typedef struct BootstrapServer {
     Slice name;
     uint64_t store;      /* its store directory's id: another one under the same name is another
                             server */
@@ -30,52 +30,53 @@ typedef struct FoundingServer {
     bool has_streams;
     Slice cluster_name;      /* empty for all servers if this one has no gateway */
     uint32_t other_clusters; /* that its gateway knows of */
-} FoundingServer;
+} BootstrapServer;
 
-typedef enum FoundingStep {
-    FOUNDING_WAIT,  /* for others to come, or to ask */
-    FOUNDING_FOUND, /* this server founds, with those that *out_members names */
-} FoundingStep;
+typedef enum BootstrapStep {
+    BOOTSTRAP_WAIT,  /* for others to come, or to ask */
+    BOOTSTRAP_START, /* this server bootstraps, with those that *out_members names */
+} BootstrapStep;
 
 /* Decides the next step of own, which has no cluster yet. is_settled: it has waited long enough for
  * configured servers that did not come. out_members has room for count + 1 indexes, and gets the
- * founder first; the index count stands for own. A founder that has streams founds alone, and the
- * others join. */
-FoundingStep founding_decide(const FoundingServer *own, const FoundingServer *others, size_t count,
-                             bool is_settled, size_t *out_members, size_t *out_count);
+ * founder first; the index count stands for own. A founder that has streams bootstraps alone, and
+ * the others join. */
+BootstrapStep bootstrap_decide(const BootstrapServer *own, const BootstrapServer *others,
+                               size_t count, bool is_settled, size_t *out_members,
+                               size_t *out_count);
 
 /* These count among own and the others: how many have that cluster name, and how many names they
  * have. */
-uint32_t founding_count_servers(const FoundingServer *own, const FoundingServer *others,
-                                size_t count, Slice cluster_name);
-uint32_t founding_count_clusters(const FoundingServer *own, const FoundingServer *others,
-                                 size_t count);
+uint32_t bootstrap_count_servers(const BootstrapServer *own, const BootstrapServer *others,
+                                 size_t count, Slice cluster_name);
+uint32_t bootstrap_count_clusters(const BootstrapServer *own, const BootstrapServer *others,
+                                  size_t count);
 
 /* What a server knows of the cluster that it has promised itself to. With gateways the numbers are
  * those of one cluster name. */
-typedef struct FoundingTally {
+typedef struct BootstrapTally {
     uint32_t founders, named;
     uint32_t promised;               /* founders, itself included */
     uint32_t refused;                /* founders that have another cluster, or another store */
     bool has_begun, has_other_begun; /* some server has a replica of this meta group; of another */
-} FoundingTally;
+} BootstrapTally;
 
-typedef enum FoundingFate { FOUNDING_IS_OPEN, FOUNDING_BEGINS, FOUNDING_FAILS } FoundingFate;
+typedef enum BootstrapFate { BOOTSTRAP_IS_OPEN, BOOTSTRAP_BEGINS, BOOTSTRAP_FAILS } BootstrapFate;
 
-FoundingFate founding_judge(const FoundingTally *tally);
+BootstrapFate bootstrap_judge(const BootstrapTally *tally);
 
 /* One of two JetStreams that have met: a meta group, or a single server with streams. */
-typedef struct FoundingSide {
+typedef struct BootstrapSide {
     uint64_t cluster; /* 0: a single server */
     uint32_t servers; /* that are online */
     bool has_streams;
-} FoundingSide;
+} BootstrapSide;
 
 /* A higher one is worse. */
-typedef enum FoundingOutcome {
-    FOUNDING_STAYS,    /* it is the larger side, and stays healthy */
-    FOUNDING_IS_APART, /* it serves its own clients, and is not healthy */
-    FOUNDING_YIELDS,   /* it has nothing to lose: its servers join the other side */
-} FoundingOutcome;
+typedef enum BootstrapOutcome {
+    BOOTSTRAP_STAYS,    /* it is the larger side, and stays healthy */
+    BOOTSTRAP_IS_APART, /* it serves its own clients, and is not healthy */
+    BOOTSTRAP_YIELDS,   /* it has nothing to lose: its servers join the other side */
+} BootstrapOutcome;
 
-FoundingOutcome founding_compare(FoundingSide own, FoundingSide other);
+BootstrapOutcome bootstrap_compare(BootstrapSide own, BootstrapSide other);
