@@ -9,7 +9,7 @@
 #include "cluster/tunnel.h"
 #include "proto/url.h"
 
-static void on_news_timer(Timer *timer);
+static void on_gossip_timer(Timer *timer);
 
 Cluster *cluster_new(Worker *home, const ClusterFacts *facts) {
     Cluster *cluster = mem_zalloc(sizeof *cluster);
@@ -19,7 +19,7 @@ Cluster *cluster_new(Worker *home, const ClusterFacts *facts) {
         cluster->main = mem_zalloc(sizeof *cluster->main);
         cluster->main->cluster = cluster;
         cluster->main->jetstream_id = facts->has_jetstream ? JETSTREAM_ID_UNKNOWN : 0;
-        timer_init(&cluster->main->news_timer, on_news_timer);
+        timer_init(&cluster->main->gossip_timer, on_gossip_timer);
         cluster->main->missing = missing_links_new(cluster);
         members_init(cluster);
     }
@@ -42,7 +42,7 @@ static void free_main(Cluster *cluster) {
     missing_links_free(main->missing);
     buf_done(&main->duplicate.warning);
     routes_free(cluster);
-    timer_cancel(cluster->home, &main->news_timer);
+    timer_cancel(cluster->home, &main->gossip_timer);
     for (size_t i = 0; i < main->members.len; i++)
         member_free(main->members.at[i]);
     vec_done(&main->members);
@@ -146,7 +146,7 @@ void cluster_configure(Cluster *cluster, const ClusterOptions *options,
     gateways_check_members(cluster);
     members_change_compression(cluster);
     routes_configure(cluster);
-    members_tell_news(cluster);
+    members_tell_gossip(cluster);
 }
 
 const PermissionsOptions *cluster_permissions(const Cluster *main) {
@@ -179,23 +179,23 @@ bool cluster_take_name(Cluster *cluster, Slice name, bool is_dynamic) {
     main->is_name_dynamic = is_dynamic;
     LOG_INFO("Cluster name updated to", "%s", main->name);
     cluster->facts->on_name(cluster->facts->cookie, slice_of_text(main->name));
-    members_tell_news(cluster);
+    members_tell_gossip(cluster);
     return true;
 }
 
 /* ---- life ---- */
 
 /* Repeats the gossip, so that members that have lost each other, but not this one, meet again. */
-static void on_news_timer(Timer *timer) {
-    ClusterMain *main = CONTAINER_OF(timer, ClusterMain, news_timer);
-    members_tell_news(main->cluster);
-    timer_set(main->cluster->home, timer, main->cluster->home->now_ns + CLUSTER_NEWS_NS);
+static void on_gossip_timer(Timer *timer) {
+    ClusterMain *main = CONTAINER_OF(timer, ClusterMain, gossip_timer);
+    members_tell_gossip(main->cluster);
+    timer_set(main->cluster->home, timer, main->cluster->home->now_ns + CLUSTER_GOSSIP_NS);
 }
 
 void cluster_start(Cluster *main) {
     ASSERT_HOME(main);
     routes_start(main);
-    timer_set(main->home, &main->main->news_timer, main->home->now_ns + CLUSTER_NEWS_NS);
+    timer_set(main->home, &main->main->gossip_timer, main->home->now_ns + CLUSTER_GOSSIP_NS);
 }
 
 void cluster_accept(Cluster *main, LinkKind kind, int fd) {
@@ -213,19 +213,19 @@ void cluster_set_urls(Cluster *main, const UrlLists *urls) {
     if (own->urls_arena)
         arena_free(own->urls_arena);
     own->urls_arena = arena;
-    members_tell_news(main);
+    members_tell_gossip(main);
 }
 
 void cluster_tell_lame_duck(Cluster *main) {
     ASSERT_HOME(main);
     main->main->is_lame_duck = true;
-    members_tell_news(main);
+    members_tell_gossip(main);
 }
 
 void cluster_shut_down(Cluster *main) {
     ASSERT_HOME(main);
     routes_stop(main);
-    timer_cancel(main->home, &main->main->news_timer);
+    timer_cancel(main->home, &main->main->gossip_timer);
     main->main->is_closed = true;
     handshakes_close(main);
     tunnels_close(main);
@@ -303,11 +303,11 @@ void cluster_each_url(const Cluster *cluster, unsigned kind, void (*each)(void *
     const ClusterMain *main = cluster->main;
     for (size_t i = 0; i < main->members.len; i++) {
         const Member *member = main->members.at[i];
-        const News *news = &member->news;
+        const Gossip *gossip = &member->gossip;
         const UrlLists urls = {
-            {news->client_urls, news->websocket_urls, news->leafnode_urls},
-            {news->client_url_count, news->websocket_url_count, news->leafnode_url_count}};
-        if (member->is_leaving || !member->may_have_lanes || news->ldm || member->cluster.len)
+            {gossip->client_urls, gossip->websocket_urls, gossip->leafnode_urls},
+            {gossip->client_url_count, gossip->websocket_url_count, gossip->leafnode_url_count}};
+        if (member->is_leaving || !member->may_have_lanes || gossip->ldm || member->cluster.len)
             continue;
         for (size_t u = 0; u < urls.count[kind]; u++)
             each(cookie, urls.at[kind][u]);

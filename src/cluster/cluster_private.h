@@ -72,7 +72,7 @@ enum {
 #define CLUSTER_RETRY_NS      ((uint64_t)1 * NS_PER_S)
 #define CLUSTER_RETRY_MAX_NS  ((uint64_t)30 * NS_PER_S) /* with connect_backoff */
 #define CLUSTER_LANE_RETRY_NS ((uint64_t)250 * NS_PER_MS)
-#define CLUSTER_NEWS_NS       ((uint64_t)30 * NS_PER_S) /* repeated, though nothing has changed */
+#define CLUSTER_GOSSIP_NS     ((uint64_t)30 * NS_PER_S) /* repeated, though nothing has changed */
 #define LINK_FIRST_PING_NS    ((uint64_t)1 * NS_PER_S)
 #define LINK_DOUBT_NS         ((uint64_t)2 * NS_PER_S)
 #define LINK_PING_NS          ((uint64_t)5 * NS_PER_S)
@@ -85,8 +85,8 @@ enum {
 enum {
     FRAME_PING = FRAME_LINK_FIRST, /* 8 bytes that the PONG echoes */
     FRAME_PONG,
-    FRAME_NEWS,  /* JSON, on the control link: see hello.h */
-    FRAME_COUNT, /* there too: see connection_counts.c */
+    FRAME_GOSSIP, /* JSON, on the control link: see hello.h */
+    FRAME_COUNT,  /* there too: see connection_counts.c */
 };
 
 typedef struct LinkRange {
@@ -260,11 +260,11 @@ typedef struct Member {
     unsigned open_links;            /* control, and lanes on their homes */
     uint8_t open_lanes[LINK_LANES]; /* more than one while the older one ends */
     bool is_dialling[LINK_LANES];
-    Timer timer;       /* to dial lanes that are down */
-    Arena *news_arena; /* of the newest news; NULL: none yet */
-    News news;
-    Slice news_text; /* as it came */
-    Map counts;      /* of connection_counts.c */
+    Timer timer;         /* to dial lanes that are down */
+    Arena *gossip_arena; /* of the latest gossip; NULL: none yet */
+    Gossip gossip;
+    Slice gossip_text; /* as it came */
+    Map counts;        /* of connection_counts.c */
 } Member;
 
 /* A password of ours as bcrypt gives it with a peer's salt. */
@@ -299,8 +299,8 @@ struct ClusterMain {
     uint64_t tls_warning_ns;    /* before then, no further peer that speaks TLS is logged */
     uint64_t tunnel_warning_ns; /* the same for a member that a tunnel cannot reach */
     bool is_started, is_lame_duck, is_closed, has_warned_of_gateways;
-    Task news; /* gossips to all members in this turn */
-    Timer news_timer;
+    Task gossip; /* gossips to all members in this turn */
+    Timer gossip_timer;
     Map counts; /* of connection_counts.c: this server's */
     /* That members have asked for. Beyond CLUSTER_PEERS_MAX the oldest is forgotten. */
     VEC(KnownHash) hashes;
@@ -321,7 +321,7 @@ Member *member_by_name(const ClusterMain *main, Slice name);
 Member *member_by_session(const ClusterMain *main, uint64_t session);
 /* Those of that cluster (see link_kind_for) that are not leaving. */
 size_t members_count_in(const ClusterMain *main, Slice cluster);
-/* An address of its news. One without a host gets the member's, in the memory of the turn, or is
+/* An address of its gossip. One without a host gets the member's, in the memory of the turn, or is
  * empty if that is not known. */
 Slice member_address(const Member *member, Slice told);
 /* Makes the member of a control link whose handshake is done, and fills in the session and index of
@@ -344,7 +344,7 @@ void members_check_pins(Cluster *main);
 /* After a reload: lanes follow the option `compression`. */
 void members_change_compression(Cluster *main);
 /* Gossips the changes to all members, at the end of the turn. */
-void members_tell_news(Cluster *main);
+void members_tell_gossip(Cluster *main);
 void members_init(Cluster *main);
 
 /* cluster.c. Adopts the peer's cluster name when ours is generated, and the peer's is configured or
@@ -357,7 +357,7 @@ Slice cluster_listen_host(const Cluster *main, LinkKind kind);
 /* NULL: `gateways` does not name that cluster. */
 const GatewayRemote *gateway_find(const ClusterMain *main, Slice cluster);
 /* What the members in that cluster say of another of its servers; NULL: nothing. */
-const NewsMember *gateway_find_server(const ClusterMain *main, Slice cluster, Slice id);
+const GossipMember *gateway_find_server(const ClusterMain *main, Slice cluster, Slice id);
 /* Whether servers of that other cluster may have a link to this one. */
 bool gateway_admits(const ClusterMain *main, Slice cluster);
 /* User and password for dialling a server of that cluster: those of its URL, else of another URL of
@@ -365,7 +365,7 @@ bool gateway_admits(const ClusterMain *main, Slice cluster);
 ClusterUrl gateway_credentials(const ClusterMain *main, Slice cluster, const ClusterUrl *to);
 /* After a reload: members of clusters that are no longer admitted leave. */
 void gateways_check_members(Cluster *main);
-/* Learns the servers of other clusters from the member's news. */
+/* Learns the servers of other clusters from the member's gossip. */
 void gateways_learn(const Member *from);
 
 /* connection_counts.c */

@@ -10,12 +10,12 @@ const GatewayRemote *gateway_find(const ClusterMain *main, Slice cluster) {
     return NULL;
 }
 
-const NewsMember *gateway_find_server(const ClusterMain *main, Slice cluster, Slice id) {
-    const NewsMember *found = NULL;
+const GossipMember *gateway_find_server(const ClusterMain *main, Slice cluster, Slice id) {
+    const GossipMember *found = NULL;
     for (size_t i = 0; i < main->members.len && !found; i++) {
         const Member *member = main->members.at[i];
         if (!member->is_leaving && slice_equal(member->cluster, cluster))
-            found = news_find_member(&member->news, id);
+            found = gossip_find_member(&member->gossip, id);
     }
     return found;
 }
@@ -61,27 +61,27 @@ static void learn(const Member *from, Slice cluster, Slice address, Slice id) {
 
 static void warn_without_gateway(const Member *from) {
     ClusterMain *main = from->main->main;
-    if (main->has_warned_of_gateways || from->news.gateway_count == 0)
+    if (main->has_warned_of_gateways || from->gossip.gateway_count == 0)
         return;
     main->has_warned_of_gateways = true;
     LOG_ERR("Gateway is not configured:",
             "server \"%.*s\" has one to cluster \"%.*s\", but no messages pass between this "
             "server and other clusters. Give each server of the cluster a gateway block",
-            SLICE_ARG(from->name), SLICE_ARG(from->news.gateways[0].cluster));
+            SLICE_ARG(from->name), SLICE_ARG(from->gossip.gateways[0].cluster));
 }
 
 void gateways_learn(const Member *from) {
-    const News *news = &from->news;
+    const Gossip *gossip = &from->gossip;
     if (from->main->main->gateway.link.port == 0) {
         warn_without_gateway(from);
         return;
     }
-    learn(from, from->cluster, member_address(from, news->gateway_address), from->id);
-    for (size_t i = 0; i < news->member_count; i++)
-        learn(from, from->cluster, news->members[i].gateway_address, news->members[i].id);
-    for (size_t i = 0; i < news->gateway_count; i++)
-        learn(from, news->gateways[i].cluster, news->gateways[i].gateway_address,
-              news->gateways[i].id);
+    learn(from, from->cluster, member_address(from, gossip->gateway_address), from->id);
+    for (size_t i = 0; i < gossip->member_count; i++)
+        learn(from, from->cluster, gossip->members[i].gateway_address, gossip->members[i].id);
+    for (size_t i = 0; i < gossip->gateway_count; i++)
+        learn(from, gossip->gateways[i].cluster, gossip->gateways[i].gateway_address,
+              gossip->gateways[i].id);
 }
 
 /* ---- what others want to know ---- */
@@ -96,7 +96,7 @@ static bool lacks_jetstream(const ClusterMain *main, Slice cluster) {
     for (size_t i = 0; i < main->members.len; i++) {
         const Member *member = main->members.at[i];
         if (!member->is_leaving && slice_equal(member->cluster, cluster) &&
-            (member->news.jetstream != JETSTREAM_ABSENT || member->news.member_count >= linked))
+            (member->gossip.jetstream != JETSTREAM_ABSENT || member->gossip.member_count >= linked))
             return false;
     }
     return linked > 0;
@@ -127,7 +127,7 @@ const Slice *cluster_others_with_jetstream(const Cluster *cluster, size_t *out_c
     for (size_t i = 0; i < main->members.len; i++) {
         const Member *member = main->members.at[i];
         if (!member->is_leaving && member->cluster.len &&
-            member->news.jetstream == JETSTREAM_PRESENT)
+            member->gossip.jetstream == JETSTREAM_PRESENT)
             add_once(names, out_count, member->cluster);
     }
     sort_array(names, *out_count, compare_names);

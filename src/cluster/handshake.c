@@ -216,8 +216,8 @@ Status handshake_dial(Cluster *main, const DialPurpose *purpose) {
 /* The wanted server's certificate need not name the server that carries the tunnel. It may have any
  * host under which it could have been dialled. */
 static ConnCodec *connect_in_tunnel(const PeerHandshake *handshake, const DialTarget *target) {
-    const NewsMember *wanted = gateway_find_server(handshake->cluster->main,
-                                                   handshake->purpose.cluster, handshake->wanted);
+    const GossipMember *wanted = gateway_find_server(handshake->cluster->main,
+                                                     handshake->purpose.cluster, handshake->wanted);
     ConnCodec *codec = connect_by_tls(target, &handshake->purpose.url);
     ClusterUrl url;
 

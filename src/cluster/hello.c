@@ -79,47 +79,48 @@ bool hello_is_proof(Slice proof, Slice secret, Slice nonce, Slice server_id) {
 }
 
 static const JsonField member_fields[] = {
-    JSON_ROW(NewsMember, id, "id", JSON_STRING),
-    JSON_ROW(NewsMember, name, "name", JSON_STRING),
-    JSON_ROW(NewsMember, address, "address", JSON_STRING, .flags = JSON_OMIT_EMPTY),
-    JSON_ROW(NewsMember, gateway_address, "gateway_address", JSON_STRING, .flags = JSON_OMIT_EMPTY),
-    JSON_ROW(NewsMember, cluster, "cluster", JSON_STRING, .flags = JSON_OMIT_EMPTY),
-    JSON_ROW(NewsMember, jetstream, "jetstream", JSON_BOOL, .flags = JSON_OMIT_EMPTY),
+    JSON_ROW(GossipMember, id, "id", JSON_STRING),
+    JSON_ROW(GossipMember, name, "name", JSON_STRING),
+    JSON_ROW(GossipMember, address, "address", JSON_STRING, .flags = JSON_OMIT_EMPTY),
+    JSON_ROW(GossipMember, gateway_address, "gateway_address", JSON_STRING,
+             .flags = JSON_OMIT_EMPTY),
+    JSON_ROW(GossipMember, cluster, "cluster", JSON_STRING, .flags = JSON_OMIT_EMPTY),
+    JSON_ROW(GossipMember, jetstream, "jetstream", JSON_BOOL, .flags = JSON_OMIT_EMPTY),
 };
 static const JsonSchema member_schema = JSON_SCHEMA("Member", member_fields);
-static const JsonField news_fields[] = {
-    JSON_ROW(News, cluster, "cluster", JSON_STRING),
-    JSON_ROW(News, dynamic, "dynamic", JSON_BOOL),
-    JSON_ROW(News, ldm, "ldm", JSON_BOOL),
-    JSON_ROW(News, counts, "counts", JSON_BOOL),
-    JSON_ROW(News, jetstream, "jetstream", JSON_INT),
-    JSON_ROW(News, jetstream_id, "jetstream_id", JSON_UINT),
-    JSON_ROW(News, address, "address", JSON_STRING),
-    JSON_ROW(News, gateway_address, "gateway_address", JSON_STRING, .flags = JSON_OMIT_EMPTY),
-    JSON_ROW(News, gateway_host, "gateway_host", JSON_STRING, .flags = JSON_OMIT_EMPTY),
-    JSON_ROW(News, gateway_port, "gateway_port", JSON_INT, .flags = JSON_OMIT_EMPTY),
-    JSON_LIST_ROW(News, client_urls, client_url_count, "client_urls", JSON_STRINGS),
-    JSON_LIST_ROW(News, websocket_urls, websocket_url_count, "websocket_urls", JSON_STRINGS),
-    JSON_LIST_ROW(News, leafnode_urls, leafnode_url_count, "leafnode_urls", JSON_STRINGS),
-    JSON_STRUCTS_ROW(News, members, member_count, NewsMember, "members", &member_schema,
+static const JsonField gossip_fields[] = {
+    JSON_ROW(Gossip, cluster, "cluster", JSON_STRING),
+    JSON_ROW(Gossip, dynamic, "dynamic", JSON_BOOL),
+    JSON_ROW(Gossip, ldm, "ldm", JSON_BOOL),
+    JSON_ROW(Gossip, counts, "counts", JSON_BOOL),
+    JSON_ROW(Gossip, jetstream, "jetstream", JSON_INT),
+    JSON_ROW(Gossip, jetstream_id, "jetstream_id", JSON_UINT),
+    JSON_ROW(Gossip, address, "address", JSON_STRING),
+    JSON_ROW(Gossip, gateway_address, "gateway_address", JSON_STRING, .flags = JSON_OMIT_EMPTY),
+    JSON_ROW(Gossip, gateway_host, "gateway_host", JSON_STRING, .flags = JSON_OMIT_EMPTY),
+    JSON_ROW(Gossip, gateway_port, "gateway_port", JSON_INT, .flags = JSON_OMIT_EMPTY),
+    JSON_LIST_ROW(Gossip, client_urls, client_url_count, "client_urls", JSON_STRINGS),
+    JSON_LIST_ROW(Gossip, websocket_urls, websocket_url_count, "websocket_urls", JSON_STRINGS),
+    JSON_LIST_ROW(Gossip, leafnode_urls, leafnode_url_count, "leafnode_urls", JSON_STRINGS),
+    JSON_STRUCTS_ROW(Gossip, members, member_count, GossipMember, "members", &member_schema,
                      "[]Member"),
-    JSON_STRUCTS_ROW(News, gateways, gateway_count, NewsMember, "gateways", &member_schema,
+    JSON_STRUCTS_ROW(Gossip, gateways, gateway_count, GossipMember, "gateways", &member_schema,
                      "[]Member"),
 };
-static const JsonSchema news_schema = JSON_SCHEMA("News", news_fields);
+static const JsonSchema gossip_schema = JSON_SCHEMA("News", gossip_fields);
 
-Status news_read(Slice json, Arena *arena, News *out) {
-    *out = (News){0};
-    return json_read(json, &news_schema, JSON_LOOSE, arena, out, NULL);
+Status gossip_read(Slice json, Arena *arena, Gossip *out) {
+    *out = (Gossip){0};
+    return json_read(json, &gossip_schema, JSON_LOOSE, arena, out, NULL);
 }
 
-void news_write(Buf *out, const News *news) {
-    json_write(out, &news_schema, news);
+void gossip_write(Buf *out, const Gossip *gossip) {
+    json_write(out, &gossip_schema, gossip);
 }
 
-const NewsMember *news_find_member(const News *news, Slice id) {
-    for (size_t i = 0; i < news->member_count; i++)
-        if (slice_equal(news->members[i].id, id))
-            return &news->members[i];
+const GossipMember *gossip_find_member(const Gossip *gossip, Slice id) {
+    for (size_t i = 0; i < gossip->member_count; i++)
+        if (slice_equal(gossip->members[i].id, id))
+            return &gossip->members[i];
     return NULL;
 }

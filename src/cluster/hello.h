@@ -73,18 +73,18 @@ void hello_prove(Buf *out, Slice secret, Slice nonce, Slice server_id);
 bool hello_is_proof(Slice proof, Slice secret, Slice nonce, Slice server_id);
 
 /* Another server, as a member gossips it. */
-typedef struct NewsMember {
+typedef struct GossipMember {
     Slice id, name;
     Slice address, gateway_address; /* "host:port" of those ports; may be empty */
-    Slice cluster;                  /* in News.gateways */
+    Slice cluster;                  /* in Gossip.gateways */
     bool jetstream;                 /* it is known to have it */
-} NewsMember;
+} GossipMember;
 
-/* A member counts as untold until its first news. */
+/* A member counts as untold until its first gossip. */
 enum { JETSTREAM_UNTOLD, JETSTREAM_PRESENT, JETSTREAM_ABSENT };
 
 /* Gossip: what a member sends over the control link, whenever it changes. */
-typedef struct News {
+typedef struct Gossip {
     Slice cluster;
     bool dynamic;
     bool ldm;              /* takes no more clients */
@@ -99,11 +99,11 @@ typedef struct News {
     Slice *client_urls, *websocket_urls, *leafnode_urls;
     size_t client_url_count, websocket_url_count, leafnode_url_count;
     /* The servers to which it has a link: of its cluster, and of others. */
-    NewsMember *members, *gateways;
+    GossipMember *members, *gateways;
     size_t member_count, gateway_count;
-} News;
+} Gossip;
 
-MUST_CHECK Status news_read(Slice json, Arena *arena, News *out);
-void news_write(Buf *out, const News *news);
+MUST_CHECK Status gossip_read(Slice json, Arena *arena, Gossip *out);
+void gossip_write(Buf *out, const Gossip *gossip);
 /* Among the servers of the sender's own cluster; NULL: none has that id. */
-const NewsMember *news_find_member(const News *news, Slice id);
+const GossipMember *gossip_find_member(const Gossip *gossip, Slice id);

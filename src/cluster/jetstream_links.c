@@ -49,10 +49,10 @@ typedef struct ClustersMail {
 } ClustersMail;
 
 static void clusters_arrive(Worker *here, Mail *mail) {
-    ClustersMail *news = CONTAINER_OF(mail, ClustersMail, mail);
+    ClustersMail *gossip = CONTAINER_OF(mail, ClustersMail, mail);
     (void)here;
-    remote_calls_set_other_clusters(news->calls, news->names, news->count);
-    arena_free(news->arena);
+    remote_calls_set_other_clusters(gossip->calls, gossip->names, gossip->count);
+    arena_free(gossip->arena);
 }
 
 void jetstream_links_on_clusters(JetStreamLinkSet *set, const Slice *names, size_t count) {
@@ -65,13 +65,13 @@ void jetstream_links_on_clusters(JetStreamLinkSet *set, const Slice *names, size
     remote_calls_set_other_clusters(set->calls[set->workers], names, count);
     for (unsigned i = 0; i < set->workers; i++) {
         Arena *arena = arena_new_small();
-        ClustersMail *news = arena_alloc(arena, sizeof *news);
-        *news = (ClustersMail){{.arrive = clusters_arrive},
-                               arena,
-                               set->calls[i],
-                               slice_list_copy(arena, names, count),
-                               count};
-        worker_post(set->main, set->main->all[i], &news->mail);
+        ClustersMail *gossip = arena_alloc(arena, sizeof *gossip);
+        *gossip = (ClustersMail){{.arrive = clusters_arrive},
+                                 arena,
+                                 set->calls[i],
+                                 slice_list_copy(arena, names, count),
+                                 count};
+        worker_post(set->main, set->main->all[i], &gossip->mail);
     }
 }
 

@@ -15,7 +15,7 @@ JetStreamLinkSet *jetstream_links_new(Worker **all, size_t named);
 void jetstream_links_open_gateway(JetStreamLinkSet *set, const Slice *names, size_t count);
 /* After that, on the main worker: they may have changed. */
 void jetstream_links_on_clusters(JetStreamLinkSet *set, const Slice *names, size_t count);
-/* On the main worker: members came, went, or have news. */
+/* On the main worker: members came, went, or have gossip. */
 void jetstream_links_on_members(JetStreamLinkSet *set, const Cluster *main);
 /* Set-up. on_tell runs on the main worker before each message of the catalog goes out, and so at
  * least once a second. */

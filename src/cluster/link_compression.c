@@ -50,19 +50,19 @@ typedef struct ChangeMail {
 } ChangeMail;
 
 static void change_arrives(Worker *here, Mail *mail) {
-    ChangeMail *news = CONTAINER_OF(mail, ChangeMail, mail);
+    ChangeMail *gossip = CONTAINER_OF(mail, ChangeMail, mail);
     for (size_t i = 0; i < here->cluster->links.len; i++) {
         PeerLink *link = here->cluster->links.at[i];
-        if (link->is_up && link->peer->session == news->session)
-            change(link, &news->now);
+        if (link->is_up && link->peer->session == gossip->session)
+            change(link, &gossip->now);
     }
-    mem_free(news);
+    mem_free(gossip);
 }
 
 void link_compression_change(Cluster *main, uint64_t session, Compression now) {
     for (unsigned i = 0; i < main->home->count; i++) {
-        ChangeMail *news = mem_alloc(sizeof *news);
-        *news = (ChangeMail){{.arrive = change_arrives}, session, now};
-        worker_post(main->home, main->home->all[i], &news->mail);
+        ChangeMail *gossip = mem_alloc(sizeof *gossip);
+        *gossip = (ChangeMail){{.arrive = change_arrives}, session, now};
+        worker_post(main->home, main->home->all[i], &gossip->mail);
     }
 }

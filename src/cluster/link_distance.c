@@ -8,27 +8,27 @@ typedef struct DistanceMail {
     PeerDistance distance; /* rtt_ns 0: the server has gone */
 } DistanceMail;
 
-static void take(Cluster *cluster, const PeerDistance *news) {
+static void take(Cluster *cluster, const PeerDistance *gossip) {
     for (size_t i = cluster->distances.len; i-- > 0;)
-        if (cluster->distances.at[i].session == news->session)
+        if (cluster->distances.at[i].session == gossip->session)
             vec_remove_unordered(&cluster->distances, i);
-    if (news->rtt_ns)
-        vec_push(&cluster->distances, *news);
+    if (gossip->rtt_ns)
+        vec_push(&cluster->distances, *gossip);
     cluster->rtt_max_ns = 0;
     for (size_t i = 0; i < cluster->distances.len; i++)
         if (cluster->distances.at[i].rtt_ns > cluster->rtt_max_ns)
             cluster->rtt_max_ns = cluster->distances.at[i].rtt_ns;
     for (size_t i = 0; i < cluster->links.len; i++)
-        if (cluster->links.at[i]->peer->session == news->session) {
+        if (cluster->links.at[i]->peer->session == gossip->session) {
             link_compression_adapt(cluster->links.at[i]);
             link_backlog_adapt(cluster->links.at[i]);
         }
 }
 
 static void distance_arrives(Worker *here, Mail *mail) {
-    DistanceMail *news = CONTAINER_OF(mail, DistanceMail, mail);
-    take(here->cluster, &news->distance);
-    mem_free(news);
+    DistanceMail *gossip = CONTAINER_OF(mail, DistanceMail, mail);
+    take(here->cluster, &gossip->distance);
+    mem_free(gossip);
 }
 
 static void announce(const PeerLink *control, uint64_t rtt_ns) {
@@ -40,9 +40,9 @@ static void announce(const PeerLink *control, uint64_t rtt_ns) {
     };
     take(main, &distance);
     for (unsigned i = 0; i < main->home->count && !main->is_ending; i++) {
-        DistanceMail *news = mem_alloc(sizeof *news);
-        *news = (DistanceMail){{.arrive = distance_arrives}, distance};
-        worker_post(main->home, main->home->all[i], &news->mail);
+        DistanceMail *gossip = mem_alloc(sizeof *gossip);
+        *gossip = (DistanceMail){{.arrive = distance_arrives}, distance};
+        worker_post(main->home, main->home->all[i], &gossip->mail);
     }
 }
 

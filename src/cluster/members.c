@@ -126,8 +126,8 @@ Member *member_new(Cluster *main, LinkSetup *setup, const ClusterUrl *url,
 
 void member_free(Member *member) {
     timer_cancel(member->main->home, &member->timer);
-    if (member->news_arena)
-        arena_free(member->news_arena);
+    if (member->gossip_arena)
+        arena_free(member->gossip_arena);
     connection_counts_done(&member->counts);
     arena_free(member->arena);
     mem_free(member);
@@ -150,7 +150,7 @@ static void leave(Member *member) {
     Cluster *cluster = member->main;
     member->is_leaving = true;
     review_lanes(cluster);
-    members_tell_news(cluster);
+    members_tell_gossip(cluster);
     cluster->facts->on_members(cluster->facts->cookie);
     routes_on_member_gone(cluster, member->id, member->name);
 }
@@ -260,7 +260,7 @@ void cluster_set_jetstream_id(Cluster *main, uint64_t id) {
     if (main->main->jetstream_id == id)
         return;
     main->main->jetstream_id = id;
-    members_tell_news(main);
+    members_tell_gossip(main);
     review_lanes(main);
 }
 
@@ -284,7 +284,7 @@ void member_take_link(Member *member, LinkSetup *setup) {
     if (lane == LANE_CONTROL) {
         link_open(cluster, setup);
         review_lanes(cluster);
-        members_tell_news(cluster);
+        members_tell_gossip(cluster);
         return;
     }
     const Compression now = compression_for(member);
@@ -334,7 +334,7 @@ void member_on_link_end(Cluster *main, uint64_t session, unsigned lane, bool was
         free_when_down(member);
 }
 
-/* ---- news ---- */
+/* ---- gossip ---- */
 
 Slice member_address(const Member *member, Slice told) {
     Buf text = {0};
@@ -352,76 +352,78 @@ Slice member_address(const Member *member, Slice told) {
 }
 
 static void tell_all(Task *task) {
-    ClusterMain *main = CONTAINER_OF(task, ClusterMain, news);
+    ClusterMain *main = CONTAINER_OF(task, ClusterMain, gossip);
     Cluster *cluster = main->cluster;
     Arena *turn = cluster->home->turn;
-    NewsMember *members = arena_zalloc(turn, (main->members.len + 1) * sizeof *members);
-    NewsMember *gateways = arena_zalloc(turn, (main->members.len + 1) * sizeof *gateways);
-    News news = {.cluster = slice_of_text(main->name),
-                 .dynamic = main->is_name_dynamic,
-                 .ldm = main->is_lame_duck,
-                 .counts = true,
-                 .jetstream = cluster->facts->has_jetstream ? JETSTREAM_PRESENT : JETSTREAM_ABSENT,
-                 .jetstream_id = main->jetstream_id,
-                 .address = cluster_own_address(cluster, LINK_ROUTE),
-                 .gateway_address = cluster_own_address(cluster, LINK_GATEWAY),
-                 .gateway_host = cluster_listen_host(cluster, LINK_GATEWAY),
-                 .gateway_port = cluster_port(cluster, LINK_GATEWAY),
-                 .client_urls = (Slice *)main->urls.at[CLIENT_URLS],
-                 .client_url_count = main->urls.count[CLIENT_URLS],
-                 .websocket_urls = (Slice *)main->urls.at[WEBSOCKET_URLS],
-                 .websocket_url_count = main->urls.count[WEBSOCKET_URLS],
-                 .leafnode_urls = (Slice *)main->urls.at[LEAFNODE_URLS],
-                 .leafnode_url_count = main->urls.count[LEAFNODE_URLS],
-                 .members = members,
-                 .gateways = gateways};
+    GossipMember *members = arena_zalloc(turn, (main->members.len + 1) * sizeof *members);
+    GossipMember *gateways = arena_zalloc(turn, (main->members.len + 1) * sizeof *gateways);
+    Gossip gossip = {.cluster = slice_of_text(main->name),
+                     .dynamic = main->is_name_dynamic,
+                     .ldm = main->is_lame_duck,
+                     .counts = true,
+                     .jetstream =
+                         cluster->facts->has_jetstream ? JETSTREAM_PRESENT : JETSTREAM_ABSENT,
+                     .jetstream_id = main->jetstream_id,
+                     .address = cluster_own_address(cluster, LINK_ROUTE),
+                     .gateway_address = cluster_own_address(cluster, LINK_GATEWAY),
+                     .gateway_host = cluster_listen_host(cluster, LINK_GATEWAY),
+                     .gateway_port = cluster_port(cluster, LINK_GATEWAY),
+                     .client_urls = (Slice *)main->urls.at[CLIENT_URLS],
+                     .client_url_count = main->urls.count[CLIENT_URLS],
+                     .websocket_urls = (Slice *)main->urls.at[WEBSOCKET_URLS],
+                     .websocket_url_count = main->urls.count[WEBSOCKET_URLS],
+                     .leafnode_urls = (Slice *)main->urls.at[LEAFNODE_URLS],
+                     .leafnode_url_count = main->urls.count[LEAFNODE_URLS],
+                     .members = members,
+                     .gateways = gateways};
     Buf json = {0};
     for (size_t i = 0; i < main->members.len; i++) {
         const Member *member = main->members.at[i];
         if (member->is_leaving)
             continue;
-        NewsMember one = {.id = member->id,
-                          .name = member->name,
-                          .gateway_address = member_address(member, member->news.gateway_address),
-                          .cluster = member->cluster,
-                          .jetstream = member->news.jetstream == JETSTREAM_PRESENT};
+        GossipMember one = {.id = member->id,
+                            .name = member->name,
+                            .gateway_address =
+                                member_address(member, member->gossip.gateway_address),
+                            .cluster = member->cluster,
+                            .jetstream = member->gossip.jetstream == JETSTREAM_PRESENT};
         if (member->cluster.len) {
-            gateways[news.gateway_count++] = one;
+            gateways[gossip.gateway_count++] = one;
         } else {
-            one.address = member_address(member, member->news.address);
-            members[news.member_count++] = one;
+            one.address = member_address(member, member->gossip.address);
+            members[gossip.member_count++] = one;
         }
     }
-    news_write(&json, &news);
+    gossip_write(&json, &gossip);
     Slice body = buf_slice(&json);
     for (size_t i = 0; i < cluster->links.len; i++)
         if (link_is_control(cluster->links.at[i]))
-            link_send(cluster->links.at[i], FRAME_NEWS, &body, 1, NULL);
+            link_send(cluster->links.at[i], FRAME_GOSSIP, &body, 1, NULL);
     buf_done(&json);
 }
 
-void members_tell_news(Cluster *main) {
+void members_tell_gossip(Cluster *main) {
     if (!main->main->is_closed)
-        worker_run_this_turn(main->home, &main->main->news);
+        worker_run_this_turn(main->home, &main->main->gossip);
 }
 
 void cluster_find_without_jetstream(const Cluster *main, bool out[CLUSTER_PEERS_MAX]) {
     for (size_t i = 0; i < main->main->members.len; i++) {
         const Member *member = main->main->members.at[i];
-        out[member->index] = member->news.jetstream == JETSTREAM_ABSENT;
+        out[member->index] = member->gossip.jetstream == JETSTREAM_ABSENT;
     }
 }
 
 /* Whether two members have a link to this server, but none to each other. */
-static bool lacks_a_member(const Cluster *cluster, const News *news, const Member *from) {
+static bool lacks_a_member(const Cluster *cluster, const Gossip *gossip, const Member *from) {
     const ClusterMain *main = cluster->main;
     for (size_t i = 0; i < main->members.len; i++) {
         const Member *member = main->members.at[i];
         bool is_there = member == from || member->is_leaving;
-        for (size_t k = 0; k < news->member_count && !is_there; k++)
-            is_there = slice_equal(news->members[k].id, member->id);
-        for (size_t k = 0; k < news->gateway_count && !is_there; k++)
-            is_there = slice_equal(news->gateways[k].id, member->id);
+        for (size_t k = 0; k < gossip->member_count && !is_there; k++)
+            is_there = slice_equal(gossip->members[k].id, member->id);
+        for (size_t k = 0; k < gossip->gateway_count && !is_there; k++)
+            is_there = slice_equal(gossip->gateways[k].id, member->id);
         if (!is_there)
             return true;
     }
@@ -429,71 +431,71 @@ static bool lacks_a_member(const Cluster *cluster, const News *news, const Membe
 }
 
 /* With connect_retries, also one that has dialled first: this server dials when it is gone. */
-static void learn_members(Cluster *cluster, const News *news) {
+static void learn_members(Cluster *cluster, const Gossip *gossip) {
     const bool retries = cluster->main->options.connect_retries > 0;
-    for (size_t i = 0; i < news->member_count; i++)
-        if (!slice_equal(news->members[i].id, cluster->facts->server_id) &&
-            (retries || !member_by_id(cluster->main, news->members[i].id)))
-            routes_learn(cluster, (Slice){0}, news->members[i].address, news->members[i].id);
+    for (size_t i = 0; i < gossip->member_count; i++)
+        if (!slice_equal(gossip->members[i].id, cluster->facts->server_id) &&
+            (retries || !member_by_id(cluster->main, gossip->members[i].id)))
+            routes_learn(cluster, (Slice){0}, gossip->members[i].address, gossip->members[i].id);
 }
 
 /* False: it cannot be read, and nothing changed. */
-static bool take_news(Member *member, Slice text) {
+static bool take_gossip(Member *member, Slice text) {
     Arena *arena = arena_new_small();
-    News news;
-    if (news_read(text, arena, &news) != OK) {
+    Gossip gossip;
+    if (gossip_read(text, arena, &gossip) != OK) {
         arena_free(arena);
         return false;
     }
-    if (member->news_arena)
-        arena_free(member->news_arena);
-    member->news_arena = arena;
-    member->news = news;
-    member->news_text = arena_copy(arena, text);
+    if (member->gossip_arena)
+        arena_free(member->gossip_arena);
+    member->gossip_arena = arena;
+    member->gossip = gossip;
+    member->gossip_text = arena_copy(arena, text);
     return true;
 }
 
-static void on_news(void *cookie, PeerLink *link, FrameType type, Slice body, Shared *owner) {
+static void on_gossip(void *cookie, PeerLink *link, FrameType type, Slice body, Shared *owner) {
     Cluster *cluster = cookie;
     Member *member = member_by_session(cluster->main, link_peer(link)->session);
     if (!member || member->is_leaving)
         return;
     if (type == FRAME_COUNT && connection_counts_take(member, body))
         return;
-    bool is_first = member->news_arena == NULL;
-    bool is_same = slice_equal(member->news_text, body);
-    if (type != FRAME_NEWS || !take_news(member, body)) {
+    bool is_first = member->gossip_arena == NULL;
+    bool is_same = slice_equal(member->gossip_text, body);
+    if (type != FRAME_GOSSIP || !take_gossip(member, body)) {
         link_fail(link, "its news cannot be read");
         return;
     }
-    const News *news = &member->news;
-    if (!member->cluster.len && !cluster_take_name(cluster, news->cluster, news->dynamic)) {
+    const Gossip *gossip = &member->gossip;
+    if (!member->cluster.len && !cluster_take_name(cluster, gossip->cluster, gossip->dynamic)) {
         LOG_ERR("Another cluster name came by way of a member:", "\"%.*s\" does not match \"%s\"",
-                SLICE_ARG(news->cluster), cluster->main->name);
+                SLICE_ARG(gossip->cluster), cluster->main->name);
         member_leave(member, "Cluster Name Conflict");
         return;
     }
-    if (member->jetstream_id != news->jetstream_id) {
-        member->jetstream_id = news->jetstream_id;
+    if (member->jetstream_id != gossip->jetstream_id) {
+        member->jetstream_id = gossip->jetstream_id;
         review_lanes(cluster);
     }
     if (!member->cluster.len) /* another cluster has no say in where the cluster's password goes */
-        learn_members(cluster, news);
+        learn_members(cluster, gossip);
     gateways_learn(member);
     missing_links_review_soon(cluster->main->missing);
     if (is_first)
         connection_counts_tell_all(cluster, link);
     if (is_same)
         return;
-    if (lacks_a_member(cluster, news, member))
-        members_tell_news(cluster);
+    if (lacks_a_member(cluster, gossip, member))
+        members_tell_gossip(cluster);
     cluster->facts->on_members(cluster->facts->cookie);
 }
 
 void members_init(Cluster *main) {
-    const LinkHandler handler = {.cookie = main, .frame = on_news};
-    task_init(&main->main->news, tell_all);
-    cluster_handle(main, FRAME_NEWS, FRAME_LINK_LAST, &handler);
+    const LinkHandler handler = {.cookie = main, .frame = on_gossip};
+    task_init(&main->main->gossip, tell_all);
+    cluster_handle(main, FRAME_GOSSIP, FRAME_LINK_LAST, &handler);
 }
 
 void members_check_pins(Cluster *main) {

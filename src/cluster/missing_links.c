@@ -100,7 +100,7 @@ Slice missing_links_take_next(MissingLinks *all, const Member *reached) {
     for (size_t i = 0; i < all->links.len; i++) {
         MissingLink *link = &all->links.at[i];
         if (!wants_tunnel(all, link, reached->cluster) ||
-            !news_find_member(&reached->news, link->id))
+            !gossip_find_member(&reached->gossip, link->id))
             continue;
         link->probe_ns = link->tunnel_ns = all->main->home->now_ns + link->retry_ns;
         if (link->retry_ns < RETRY_NS_MAX)
@@ -199,13 +199,13 @@ static void note(MissingLinks *all, Slice id, Slice name, Slice cluster) {
 }
 
 /* Clusters may reject each other on purpose, unless they share a JetStream. */
-static bool is_needed(const Cluster *main, const NewsMember *server, Slice cluster) {
+static bool is_needed(const Cluster *main, const GossipMember *server, Slice cluster) {
     return !cluster.len || !main->main->gateway.rejects_unknown ||
            gateway_admits(main->main, cluster) || (main->facts->has_jetstream && server->jetstream);
 }
 
 /* linked: the names of this server and its members. Gossip may still have their former ids. */
-static void review_gossip(MissingLinks *all, const Map *linked, const NewsMember *server,
+static void review_gossip(MissingLinks *all, const Map *linked, const GossipMember *server,
                           Slice cluster) {
     if (slice_equal(cluster, cluster_name(all->main)))
         cluster = (Slice){0};
@@ -214,14 +214,14 @@ static void review_gossip(MissingLinks *all, const Map *linked, const NewsMember
 }
 
 static void review_member(MissingLinks *all, const Map *linked, const Member *member) {
-    const News *news = &member->news;
+    const Gossip *gossip = &member->gossip;
     for (unsigned lane = 0; member->may_have_lanes && lane < LINK_LANES; lane++)
         if (!member->open_lanes[lane])
             note(all, member->id, member->name, member->cluster);
-    for (size_t i = 0; i < news->member_count; i++)
-        review_gossip(all, linked, &news->members[i], member->cluster);
-    for (size_t i = 0; i < news->gateway_count; i++)
-        review_gossip(all, linked, &news->gateways[i], news->gateways[i].cluster);
+    for (size_t i = 0; i < gossip->member_count; i++)
+        review_gossip(all, linked, &gossip->members[i], member->cluster);
+    for (size_t i = 0; i < gossip->gateway_count; i++)
+        review_gossip(all, linked, &gossip->gateways[i], gossip->gateways[i].cluster);
 }
 
 static void review(MissingLinks *all) {

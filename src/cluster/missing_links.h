@@ -8,7 +8,7 @@
 MissingLinks *missing_links_new(Cluster *main);
 void missing_links_free(MissingLinks *all);
 
-/* Members, their news or their lanes have changed. */
+/* Members, their gossip or their lanes have changed. */
 void missing_links_review_soon(MissingLinks *all);
 /* The member has got its control link. */
 void missing_links_on_linked(MissingLinks *all, const Member *member);

@@ -295,7 +295,7 @@ static bool lacks_members(const Route *route) {
     for (size_t i = 0; i < main->members.len; i++) {
         const Member *member = main->members.at[i];
         if (slice_equal(member->cluster, route->cluster) &&
-            member->news.member_count + (member->cluster.len > 0) > count)
+            member->gossip.member_count + (member->cluster.len > 0) > count)
             return true;
     }
     return count == 0;
@@ -530,21 +530,21 @@ static void on_timer(Timer *timer) {
 static bool lacks_jetstream(const Route *route) {
     const Member *member =
         route->leads_to ? member_by_id(route->main->main, slice_of_text(route->leads_to)) : NULL;
-    return member && member->news.jetstream == JETSTREAM_ABSENT;
+    return member && member->gossip.jetstream == JETSTREAM_ABSENT;
 }
 
 /* A member has it, or one without it tells of a server that has no link here yet. */
 static bool others_may_have_jetstream(const Cluster *main) {
     for (size_t i = 0; i < main->main->members.len; i++) {
-        const News *news = &main->main->members.at[i]->news;
+        const Gossip *gossip = &main->main->members.at[i]->gossip;
         if (main->main->members.at[i]->cluster.len)
             continue;
-        if (news->jetstream == JETSTREAM_PRESENT)
+        if (gossip->jetstream == JETSTREAM_PRESENT)
             return true;
-        for (size_t k = 0; news->jetstream == JETSTREAM_ABSENT && k < news->member_count; k++) {
-            const Member *other = member_by_id(main->main, news->members[k].id);
-            if (!slice_equal(news->members[k].id, main->facts->server_id) &&
-                !(other && other->news_arena))
+        for (size_t k = 0; gossip->jetstream == JETSTREAM_ABSENT && k < gossip->member_count; k++) {
+            const Member *other = member_by_id(main->main, gossip->members[k].id);
+            if (!slice_equal(gossip->members[k].id, main->facts->server_id) &&
+                !(other && other->gossip_arena))
                 return true;
         }
     }
@@ -583,7 +583,7 @@ size_t cluster_named_count(const Cluster *main) {
     for (size_t i = 0; i < main->main->members.len; i++) {
         const Member *member = main->main->members.at[i];
         linked += !member->is_leaving && !member->cluster.len &&
-                  member->news.jetstream == JETSTREAM_PRESENT;
+                  member->gossip.jetstream == JETSTREAM_PRESENT;
     }
     count = linked > count ? linked : count;
     return count + (count == 1 && others_may_have_jetstream(main));

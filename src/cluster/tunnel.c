@@ -131,13 +131,13 @@ void tunnels_free(Cluster *main) {
 
 /* A gateway that listens on all addresses is reached at the host of its routes. */
 static bool find_gateway_port(const Member *member, ClusterUrl *out) {
-    const News *news = &member->news;
-    *out = (ClusterUrl){.host = news->gateway_host};
+    const Gossip *gossip = &member->gossip;
+    *out = (ClusterUrl){.host = gossip->gateway_host};
     if (!out->host.len &&
-        !dial_parse_address(member_address(member, news->address), &out->host, &out->port))
+        !dial_parse_address(member_address(member, gossip->address), &out->host, &out->port))
         out->host = member->ip;
-    out->port = (uint16_t)news->gateway_port;
-    return news->gateway_port > 0 && news->gateway_port <= UINT16_MAX;
+    out->port = (uint16_t)gossip->gateway_port;
+    return gossip->gateway_port > 0 && gossip->gateway_port <= UINT16_MAX;
 }
 
 const char *tunnel_refusal(const Cluster *main, Slice to) {
