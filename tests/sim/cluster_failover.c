@@ -181,16 +181,17 @@ static bool is_in(const Catalog *catalog, uint64_t replica, unsigned region) {
 }
 
 bool failover_has_meta_majority(unsigned region) {
-    enum { SEATS_MAX = 2 * SERVERS_MAX };
-    ConsensusMember seats[SEATS_MAX];
+    enum { REPLICAS_OF_META_MAX = 2 * SERVERS_MAX };
+    ConsensusMember meta_replicas[REPLICAS_OF_META_MAX];
 
     for (unsigned n = 0; n < world.count; n++) {
         const Catalog *catalog = world.servers[n].is_up ? catalog_on(n) : NULL;
-        const size_t count = catalog ? journal_members(&catalog->group, seats, SEATS_MAX) : 0;
+        const size_t count =
+            catalog ? journal_members(&catalog->group, meta_replicas, REPLICAS_OF_META_MAX) : 0;
         int surplus = 0;
-        for (size_t i = 0; i < count && i < SEATS_MAX; i++)
-            if (!seats[i].is_learner)
-                surplus += is_in(catalog, seats[i].replica, region) ? 1 : -1;
+        for (size_t i = 0; i < count && i < REPLICAS_OF_META_MAX; i++)
+            if (!meta_replicas[i].is_learner)
+                surplus += is_in(catalog, meta_replicas[i].replica, region) ? 1 : -1;
         if (surplus > 0)
             return true;
     }

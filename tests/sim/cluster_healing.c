@@ -163,7 +163,7 @@ void healing_watch(unsigned n, Worker *worker) {
     server->options.even_leaders_after_ns = leaders_ms * NS_PER_MS;
     if (!catalog || catalog->group.index_applied == seen->applied)
         return;
-    /* Another store or seat may have another history. */
+    /* Another store or meta replica may have another history. */
     if (seen->starts != server->starts || seen->replica != journal_replica(&catalog->group) ||
         seen->applied == 0)
         map64_done_with_values(&seen->assignments);

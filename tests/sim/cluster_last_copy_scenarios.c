@@ -239,8 +239,9 @@ static void unsynced_server_restarts_without_loss(void) {
 
 /* The term is that of its last entry. */
 static uint64_t meta_term(unsigned n) {
-    const Replica *seat = catalog_group(world.servers[n].all[0]->jetstream->catalog)->replica;
-    return replica_tail_term(&seat->tail, replica_tail_last(&seat->tail));
+    const Replica *meta_replica =
+        catalog_group(world.servers[n].all[0]->jetstream->catalog)->replica;
+    return replica_tail_term(&meta_replica->tail, replica_tail_last(&meta_replica->tail));
 }
 
 /* Returns the server, 0 or 1, as soon as it has written a rescue. */

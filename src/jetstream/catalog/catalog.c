@@ -85,7 +85,7 @@ static const GroupOps group_ops = {
     .take = catalog_take,
     .lead = on_lead,
     .leader = on_leader,
-    .accepts = meta_seat_accepts,
+    .accepts = meta_replica_accepts,
 };
 
 Catalog *catalog_new(JetStream *js) {
@@ -166,9 +166,9 @@ StoreRole catalog_store_role(const Catalog *catalog) {
         return catalog->group.index_applied ? STORE_ALONE : STORE_EMPTY;
     const uint64_t replica = journal_replica(&catalog->group);
     const Member *own = members_find(catalog->members, members_own_number(catalog->members));
-    const Member *seated = replica ? members_find(catalog->members, replica_server(replica)) : own;
+    const Member *holder = replica ? members_find(catalog->members, replica_server(replica)) : own;
     /* With files of two stores the server would be known as one member, and speak as another. */
-    return own && seated && seated->store == own->store ? STORE_MEMBER : STORE_STRANGER;
+    return own && holder && holder->store == own->store ? STORE_MEMBER : STORE_STRANGER;
 }
 
 uint32_t catalog_group_of(const Catalog *catalog, Slice account, Slice stream) {

@@ -49,7 +49,7 @@ typedef enum CatalogMessageType {
     CATALOG_LEADS = 5,           /* which streams a server leads */
     CATALOG_UNFIT = 10,          /* unfit.h */
     CATALOG_REPLICA = 20,        /* ReplicaReport, to the meta leader */
-    CATALOG_SEAT = 21,           /* meta_seat.c */
+    CATALOG_META_REPLICA = 21,   /* meta_replica.c */
     CATALOG_USAGE = 22,          /* cluster_usage.c */
     CATALOG_RESTORE = 23,        /* restore_report.h */
     CATALOG_SIZES = 27,          /* stream_sizes.h */
@@ -136,7 +136,7 @@ static inline Slice asset_account(const Asset *asset) {
 }
 
 /* The state of this server's replica of the meta group (meta_members.h). */
-typedef struct MetaSeat {
+typedef struct MetaReplica {
     uint64_t request;         /* not 0: it asks for a new one */
     Membership membership;    /* only membership.c changes it */
     uint64_t caught_up;       /* the leader's: what it had applied at the last tick */
@@ -145,7 +145,7 @@ typedef struct MetaSeat {
     uint64_t rescue_due_ns;   /* 0: no rescue is needed */
     uint32_t rescue_without;  /* a failover has asked: a server of the lost cluster; else 0 */
     uint64_t rescue_answer;   /* the RemoteAsk of an answer that waits for a leader; 0: none */
-} MetaSeat;
+} MetaReplica;
 
 struct Catalog {
     JournalGroup group; /* first */
@@ -171,7 +171,7 @@ struct Catalog {
     struct StartWait *start_wait;  /* likewise */
     struct LossState *loss;        /* catalog_loss.c; usually NULL */
     struct Tombstones *tombstones; /* NULL before the first */
-    MetaSeat seat;
+    MetaReplica meta_replica;
     bool has_seen_repairs_end; /* since it started, or lost a replica (health.h) */
     bool has_changed_members;  /* its state needs a release of level 2 */
     Map64 by_group;            /* group -> Asset, of those in assets */
@@ -198,7 +198,7 @@ struct Catalog {
 };
 
 static inline bool catalog_is_removed(const Catalog *catalog) {
-    return catalog->seat.membership == MEMBERSHIP_REMOVED;
+    return catalog->meta_replica.membership == MEMBERSHIP_REMOVED;
 }
 
 /* An entry in flight, and what it will take from the limits when it is accepted. */

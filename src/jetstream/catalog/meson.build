@@ -88,7 +88,7 @@ jetstream_sources += files(
   'meta/membership_step.c',
   'meta/meta_members.c',
   'meta/meta_rescue.c',
-  'meta/meta_seat.c',
+  'meta/meta_replica.c',
   'meta/meta_view.c',
   'meta/min_replicas.c',
   'meta/read_placement.c',

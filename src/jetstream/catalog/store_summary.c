@@ -155,7 +155,7 @@ static void take_server(Members *members, const Record *record) {
         member->state = MEMBER_REPLACED;
     else if (payload.ptr[0] == SERVER_LOSE)
         member->state = MEMBER_LOST;
-    else if (payload.ptr[0] == SERVER_SEAT)
+    else if (payload.ptr[0] == SERVER_NEW_META_REPLICA)
         member->state = MEMBER_ACTIVE;
 }
 

@@ -70,7 +70,7 @@ static bool check_server(ApiCall *call) {
     if (!jetstream_has_level(call->js, FAILOVER_LEVEL)) {
         jetstream_write_missing_level(call->js, FAILOVER_LEVEL, &text);
         (void)refuse(call, JSClusterUnSupportFeatureErr, "a failover needs %s", buf_text(&text));
-    } else if (meta_seat_write_rivalry(catalog, &text)) {
+    } else if (meta_replica_write_rivalry(catalog, &text)) {
         (void)refuse(call, HWFailoverErr, "%s", buf_text(&text));
     } else {
         return true;
@@ -133,7 +133,7 @@ static const char *rescue_meta_group(const Failover *failover) {
     const Member *member;
 
     for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++) {
-        if (member_is_gone(member) || member->state == MEMBER_UNSEATED ||
+        if (member_is_gone(member) || member->state == MEMBER_WITHOUT_META_REPLICA ||
             is_old_member(failover, member))
             continue;
         others++;

@@ -111,7 +111,7 @@ static void inspect_meta_group(Inspection *all) {
     const Holder *leader = holder_of(all, replica_server(journal_leader(group)));
     Diagnosis *diagnosis = all->diagnosis;
     AwaitedList *awaited = &diagnosis->meta_awaited;
-    ConsensusMember seats[META_SEATS_MAX];
+    ConsensusMember meta_replicas[META_REPLICAS_MAX];
     size_t voters = 0;
 
     if (leader) {
@@ -119,12 +119,12 @@ static void inspect_meta_group(Inspection *all) {
         diagnosis->meta_leader = leader->name;
         return;
     }
-    size_t count = journal_members(group, seats, META_SEATS_MAX);
-    awaited->at = arena_alloc(diagnosis->arena, META_SEATS_MAX * sizeof *awaited->at);
-    for (size_t i = 0; i < count && i < META_SEATS_MAX; i++) {
-        const Holder *holder = holder_of(all, replica_server(seats[i].replica));
-        voters += !seats[i].is_learner;
-        if (!seats[i].is_learner && holder && holder->fault)
+    size_t count = journal_members(group, meta_replicas, META_REPLICAS_MAX);
+    awaited->at = arena_alloc(diagnosis->arena, META_REPLICAS_MAX * sizeof *awaited->at);
+    for (size_t i = 0; i < count && i < META_REPLICAS_MAX; i++) {
+        const Holder *holder = holder_of(all, replica_server(meta_replicas[i].replica));
+        voters += !meta_replicas[i].is_learner;
+        if (!meta_replicas[i].is_learner && holder && holder->fault)
             awaited->at[awaited->count++] = (Awaited){holder->name, holder->fault};
     }
     sort_array(awaited->at, awaited->count, by_server);

@@ -120,17 +120,18 @@ static void judge_stream(const Inspection *all, const Domains *domains, const As
 }
 
 static void judge_meta_group(const Inspection *all, const Domains *domains) {
-    ConsensusMember seats[META_SEATS_MAX];
-    const size_t seat_count = journal_members(&all->catalog->group, seats, META_SEATS_MAX);
-    Copy copies[META_SEATS_MAX];
+    ConsensusMember meta_replicas[META_REPLICAS_MAX];
+    const size_t meta_replica_count =
+        journal_members(&all->catalog->group, meta_replicas, META_REPLICAS_MAX);
+    Copy copies[META_REPLICAS_MAX];
     size_t count = 0, voters = 0;
 
-    for (size_t i = 0; i < seat_count && i < META_SEATS_MAX; i++) {
-        const uint32_t server = replica_server(seats[i].replica);
+    for (size_t i = 0; i < meta_replica_count && i < META_REPLICAS_MAX; i++) {
+        const uint32_t server = replica_server(meta_replicas[i].replica);
         const Holder *holder = holder_of(all, server);
-        voters += !seats[i].is_learner;
+        voters += !meta_replicas[i].is_learner;
         if (holder && is_usable(holder->fault))
-            copies[count++] = (Copy){&domains[server], !seats[i].is_learner};
+            copies[count++] = (Copy){&domains[server], !meta_replicas[i].is_learner};
     }
     for (size_t i = 0; i < all->diagnosis->loss_count; i++) {
         DomainLoss *loss = &all->diagnosis->losses[i];

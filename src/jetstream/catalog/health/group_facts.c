@@ -73,19 +73,19 @@ static bool find_role_in_meta(const Catalog *catalog, const ReplicaStatus *statu
 }
 
 GroupFacts group_facts_of_meta(const Catalog *catalog, const ReplicaStatus *status,
-                               AssignedReplica room[META_SEATS_MAX]) {
+                               AssignedReplica room[META_REPLICAS_MAX]) {
     GroupFacts facts = {.assigned = room, .own = OWN_CREATED, .status = status};
     const Member *member;
     ReplicaRole role;
 
     for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++) {
-        if (facts.assigned_count == META_SEATS_MAX ||
+        if (facts.assigned_count == META_REPLICAS_MAX ||
             !find_role_in_meta(catalog, status, member, &role))
             continue;
         room[facts.assigned_count++] = (AssignedReplica){
             member_replica(member), role, !catalog_is_online(catalog, member->server->number)};
         facts.configured += role == ROLE_WANTED;
-        if (member->state == MEMBER_UNSEATED)
+        if (member->state == MEMBER_WITHOUT_META_REPLICA)
             facts.change = GROUP_RESCUE;
     }
     return facts;

@@ -52,7 +52,7 @@ static GroupReasons tolerated_in_meta(const Catalog *catalog, const ReplicaStatu
 }
 
 static GroupReasons judge_meta(const Catalog *catalog, HealthScope scope) {
-    AssignedReplica room[META_SEATS_MAX];
+    AssignedReplica room[META_REPLICAS_MAX];
     ReplicaStatus status;
 
     if (!catalog->members)
@@ -83,7 +83,7 @@ static char *find_meta_trouble(const Catalog *catalog, HealthScope scope) {
         buf_printf(&text, "JetStream is %.*s", SLICE_ARG(catalog_takeover_wait(catalog)));
     } else if (catalog_is_removed(catalog)) {
         buf_append_lit(&text, "JetStream is disabled: this server was removed from the cluster");
-    } else if (catalog->seat.membership == MEMBERSHIP_REJOINING) {
+    } else if (catalog->meta_replica.membership == MEMBERSHIP_REJOINING) {
         buf_append_lit(&text, "JetStream went on without this server, which is joining again");
     } else if (membership_holds_streams(catalog)) {
         buf_append_lit(&text, "JetStream " MEMBERSHIP_WAIT_TEXT);

@@ -22,7 +22,7 @@ enum { FAULTS_MAX = 8192 };
 /* Further held streams of one server are not shown. */
 enum { HOLDS_MAX = 1024 };
 /* Servers come and go under new names. Beyond so many, the silent ones are forgotten. */
-enum { SUMMARIES_MAX = 2 * META_SEATS_MAX };
+enum { SUMMARIES_MAX = 2 * META_REPLICAS_MAX };
 /* A longer status of backups is not sent. */
 enum { BACKUP_BYTES_MAX = 16 * 1024 };
 
@@ -248,10 +248,10 @@ bool server_summary_select(const ServerSummary *summary, const Map64 *from, Map6
 /* ---- sending ---- */
 
 static void append_heard(Buf *body, const Catalog *catalog) {
-    uint32_t numbers[META_SEATS_MAX], count = 0;
+    uint32_t numbers[META_REPLICAS_MAX], count = 0;
     const Member *member;
 
-    for (size_t i = 0; count < META_SEATS_MAX && (member = members_at(catalog->members, i)); i++)
+    for (size_t i = 0; count < META_REPLICAS_MAX && (member = members_at(catalog->members, i)); i++)
         if (catalog_is_online(catalog, member->server->number) &&
             catalog->js->home->now_ns <
                 atomic_count_get(&member->server->reported_ns) + JUST_NOW_NS)

@@ -116,7 +116,8 @@ void catalog_on_message(Catalog *catalog, Slice server, uint8_t kind, Slice body
     if (!catalog->cluster ||
         (kind != CATALOG_REPORT && neighbours_is_foreign(catalog->cluster, server)))
         return;
-    if (kind != CATALOG_REPORT && kind != CATALOG_SEAT && meta_seat_find_rival(catalog, server))
+    if (kind != CATALOG_REPORT && kind != CATALOG_META_REPLICA &&
+        meta_replica_find_rival(catalog, server))
         return;
     if (kind == CATALOG_REPORT)
         neighbours_on_report(catalog->cluster, server, body);
@@ -134,8 +135,8 @@ void catalog_on_message(Catalog *catalog, Slice server, uint8_t kind, Slice body
         repair_on_report(catalog, body);
     else if (kind == CATALOG_SUMMARY)
         server_summary_on_message(catalog, server, body);
-    else if (kind == CATALOG_SEAT)
-        meta_seat_on_message(catalog, server, body);
+    else if (kind == CATALOG_META_REPLICA)
+        meta_replica_on_message(catalog, server, body);
     else if (kind == CATALOG_ASK_MEMBERSHIP)
         membership_on_question(catalog, server, body);
     else if (kind == CATALOG_MEMBERSHIP)

@@ -14,7 +14,7 @@
 /* Nothing is decided for so long after a server has come, as more may be about to. */
 #define NEIGHBOURS_QUIET_NS ((uint64_t)700 * NS_PER_MS)
 
-enum { NEIGHBOURS_MAX = META_SEATS_MAX };
+enum { NEIGHBOURS_MAX = META_REPLICAS_MAX };
 
 typedef struct Neighbour {
     BootstrapServer facts; /* its name and cluster name are owned */

@@ -275,7 +275,7 @@ bool catalog_write_join_trouble(const Catalog *catalog, Buf *out) {
         write_conflict(cluster, other, out);
         return true;
     }
-    if (meta_seat_write_rivalry(catalog, out) || lone_member_write_trouble(catalog, out) ||
+    if (meta_replica_write_rivalry(catalog, out) || lone_member_write_trouble(catalog, out) ||
         restore_points_write_trouble(cluster->restore_points, out))
         return true;
     if (catalog->members)
@@ -326,7 +326,7 @@ void join_announce(const CatalogCluster *cluster) {
                                   .store_fate = cluster->store_fate};
 
     if (catalog->members && neighbours_has_own_jetstream(cluster))
-        identity.id = meta_seat_identity(catalog);
+        identity.id = meta_replica_identity(catalog);
     else if (!catalog->members && !catalog_is_bootstrapping(catalog))
         identity.id = cluster->single_id;
     remote->announce(remote->cookie, identity);

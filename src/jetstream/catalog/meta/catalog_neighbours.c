@@ -98,7 +98,7 @@ void neighbours_tell_report(const CatalogCluster *cluster) {
     append_text(&body, options->cluster_name);
     for (size_t i = 0; i < options->tag_count; i++)
         append_text(&body, options->tags[i]);
-    const ReportState state = {meta_seat_status(catalog), catalog->group.index_applied,
+    const ReportState state = {meta_replica_status(catalog), catalog->group.index_applied,
                                own.other_clusters, unfit_disk_report(&cluster->disk)};
     buf_append_bytes(&body, &state, sizeof state);
     buf_append_char(&body, (char)options->min_replicas);
@@ -325,7 +325,7 @@ void neighbours_on_report(CatalogCluster *cluster, Slice name, Slice body) {
     note_cluster_name(catalog, &neighbour->facts, report.cluster);
     read_report_tail(body, &report, &neighbour->facts);
     neighbour->has_leader = report.status.has_leader;
-    neighbour->has_begun = head.cluster && report.status.seat;
+    neighbour->has_begun = head.cluster && report.status.meta_replica;
     promise_judge(cluster);
     if (!catalog->members || cluster_level_refuses(catalog, neighbour, report.status.level))
         return;
@@ -337,7 +337,7 @@ void neighbours_on_report(CatalogCluster *cluster, Slice name, Slice body) {
     report.store = head.store;
     const Member *member = members_report(catalog->members, &report, neighbour->heard_ns);
     if (member) {
-        meta_seat_check(catalog, member);
+        meta_replica_check(catalog, member);
         cluster_level_consider(catalog);
         catalog_release_for_servers(catalog, member->server);
     }

@@ -126,8 +126,8 @@ void cluster_history_on_message(ClusterHistory *history, Slice server, Slice bod
     }
     /* A server that was left out may have gone on by itself. */
     const Member *sender = members_find_peer(members, server);
-    if (cluster == members_cluster(members) && sender && sender->state != MEMBER_UNSEATED &&
-        told.id > history->own.id) {
+    if (cluster == members_cluster(members) && sender &&
+        sender->state != MEMBER_WITHOUT_META_REPLICA && told.id > history->own.id) {
         history->own = told;
         save(history);
     }

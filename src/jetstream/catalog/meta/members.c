@@ -104,7 +104,8 @@ void member_share_level(const Member *member) {
     atomic_count_set(&member->server->is_failed_over, member->state == MEMBER_LOST);
 }
 
-/* One that is unseated gets no entries, and only a release of level 2 asks for a seat again. */
+/* One without a meta replica gets no entries, and only a release of level 2 asks for a meta replica
+ * again. */
 const Member *members_find_outdated(const Members *members, uint32_t but) {
     for (size_t i = 0; i < members->all.len; i++) {
         const Member *member = &members->all.at[i];
@@ -119,7 +120,7 @@ void members_add(Members *members, uint32_t number, uint64_t store, Slice name) 
     if (number == 0 || members_find(members, number))
         return;
     Member member = {
-        .server = mem_zalloc(sizeof *member.server + name.len), .store = store, .seat = 1};
+        .server = mem_zalloc(sizeof *member.server + name.len), .store = store, .meta_replica = 1};
     member.server->number = number;
     atomic_count_set(&member.server->required_level, members->committed_level);
     member.server->name_len = (uint16_t)name.len;
@@ -291,19 +292,19 @@ bool members_has_tag(const Members *members, uint32_t number, Slice tag) {
 }
 
 enum {
-    SEAT_GIVEN_UP = 1,
-    SEAT_EVACUATED = 2, /* from INTEGRITY_LEVEL on */
-    SEAT_UNAWARE = 4,   /* from CAPACITY_LEVEL on; i64 Member.removed_unaware_ns follows */
+    META_REPLICA_GIVEN_UP = 1,
+    META_REPLICA_EVACUATED = 2, /* from INTEGRITY_LEVEL on */
+    META_REPLICA_UNAWARE = 4,   /* from CAPACITY_LEVEL on; i64 Member.removed_unaware_ns follows */
 };
 
-typedef struct __attribute__((packed)) SavedSeat {
+typedef struct __attribute__((packed)) SavedMetaReplica {
     uint8_t level, flags;
-    uint32_t seat;
+    uint32_t meta_replica;
     uint64_t request;
-} SavedSeat;
+} SavedMetaReplica;
 
 /* u32 count | count x (u32 number | u64 store | u8 state | u16 name_len | name) | count x
- * SavedSeat, which level 1 neither writes nor reads. */
+ * SavedMetaReplica, which level 1 neither writes nor reads. */
 void members_save(const Members *members, Buf *out) {
     uint32_t count = (uint32_t)members->all.len;
     buf_append_bytes(out, &count, sizeof count);
@@ -320,10 +321,11 @@ void members_save(const Members *members, Buf *out) {
         const Member *member = &members->all.at[i];
         const bool is_unaware =
             member->removed_unaware_ns && members_committed_level(members) >= CAPACITY_LEVEL;
-        const uint8_t flags = (member->is_given_up ? SEAT_GIVEN_UP : 0) |
-                              (member->is_evacuated ? SEAT_EVACUATED : 0) |
-                              (is_unaware ? SEAT_UNAWARE : 0);
-        const SavedSeat saved = {member->level, flags, member->seat, member->seat_request};
+        const uint8_t flags = (member->is_given_up ? META_REPLICA_GIVEN_UP : 0) |
+                              (member->is_evacuated ? META_REPLICA_EVACUATED : 0) |
+                              (is_unaware ? META_REPLICA_UNAWARE : 0);
+        const SavedMetaReplica saved = {member->level, flags, member->meta_replica,
+                                        member->meta_replica_request};
         buf_append_bytes(out, &saved, sizeof saved);
         if (is_unaware)
             bytes_append_u64(out, (uint64_t)member->removed_unaware_ns);
@@ -356,7 +358,7 @@ static bool load_member(Members *members, Slice *from, uint32_t *out_number) {
 Status members_load(Members *members, Slice *from) {
     VEC(uint32_t) numbers = {0};
     uint32_t count, number;
-    SavedSeat saved;
+    SavedMetaReplica saved;
 
     if (!cut(from, &count, sizeof count))
         return ERR_CORRUPT;
@@ -366,12 +368,12 @@ Status members_load(Members *members, Slice *from) {
     for (size_t i = 0; is_whole && i < count && cut(from, &saved, sizeof saved); i++) {
         Member *member = members_find(members, numbers.at[i]);
         member->level = saved.level;
-        member->is_given_up = saved.flags & SEAT_GIVEN_UP;
-        member->is_evacuated = saved.flags & SEAT_EVACUATED;
-        member->seat = saved.seat;
-        member->seat_request = saved.request;
+        member->is_given_up = saved.flags & META_REPLICA_GIVEN_UP;
+        member->is_evacuated = saved.flags & META_REPLICA_EVACUATED;
+        member->meta_replica = saved.meta_replica;
+        member->meta_replica_request = saved.request;
         member->removed_unaware_ns = 0;
-        if (saved.flags & SEAT_UNAWARE)
+        if (saved.flags & META_REPLICA_UNAWARE)
             is_whole = cut(from, &member->removed_unaware_ns, sizeof member->removed_unaware_ns);
         member_share_level(member);
     }

@@ -24,19 +24,19 @@ enum { STORE_OF_NATS_SERVER = 0 };
 /* The values are stored. */
 typedef enum MemberState {
     MEMBER_ACTIVE,
-    MEMBER_REMOVED,  /* for good */
-    MEMBER_REPLACED, /* by another store under its name; this one may come back */
-    MEMBER_LEAVING,  /* it is removed when its replicas have moved */
-    MEMBER_UNSEATED, /* a rescue of the meta group went on without it */
-    MEMBER_LOST,     /* removed with its whole cluster; it may come back with its store */
+    MEMBER_REMOVED,              /* for good */
+    MEMBER_REPLACED,             /* by another store under its name; this one may come back */
+    MEMBER_LEAVING,              /* it is removed when its replicas have moved */
+    MEMBER_WITHOUT_META_REPLICA, /* a rescue of the meta group went on without it */
+    MEMBER_LOST, /* removed with its whole cluster; it may come back with its store */
 } MemberState;
 
 /* What a server says of its replica of the meta group; on the wire, little-endian. */
 typedef struct __attribute__((packed)) MemberStatus {
     uint8_t level; /* 0: it has not reported since this server started */
     uint8_t has_leader, is_damaged;
-    uint32_t seat;
-    uint64_t seat_request; /* not 0: it asks for a new seat */
+    uint32_t meta_replica;
+    uint64_t meta_replica_request; /* not 0: it asks for a new meta replica */
     uint64_t term, last_term, last_index;
 } MemberStatus;
 
@@ -64,14 +64,14 @@ typedef struct Member {
     uint8_t level;
     bool is_given_up;  /* by META.RESCUE: if it is replaced, streams do not wait for its store */
     bool is_evacuated; /* by an operator. It outlasts the states that a restore passes through */
-    uint32_t seat;     /* the incarnation of its replica of the meta group */
-    uint64_t seat_request; /* the request that gave it this seat */
+    uint32_t meta_replica;         /* the incarnation of its replica of the meta group */
+    uint64_t meta_replica_request; /* the request that gave it this meta replica */
     /* Wall time of its removal, if it was silent then and may go on accepting stored keys
      * (keys/revocation.h). 0 once an operator has given it up. */
     int64_t removed_unaware_ns;
     uint64_t awaited_ns;      /* since when this server expects its reports; 0: not yet */
     uint64_t online_since_ns; /* its first report after it was offline */
-    uint64_t rival_until_ns;  /* see meta_seat_find_rival */
+    uint64_t rival_until_ns;  /* see meta_replica_find_rival */
     bool is_stopped;          /* its address refuses connections, so it is not merely cut off */
     Absence absence;
     /* In a super-cluster, else NULL. It lives as long as Members. */
@@ -100,19 +100,19 @@ static inline Slice member_cluster(const Member *member) {
     return name ? slice_of_text(name) : (Slice){0};
 }
 static inline uint64_t member_replica(const Member *member) {
-    return replica_of(member->server->number, member->seat);
+    return replica_of(member->server->number, member->meta_replica);
 }
 static inline bool member_is_gone(const Member *member) {
     return member->state == MEMBER_REMOVED || member->state == MEMBER_REPLACED ||
            member->state == MEMBER_LOST;
 }
 /* It reports a replica of the meta group that this catalog has dropped. */
-static inline bool member_has_outdated_seat(const Member *member) {
-    return member->status.seat && member->status.seat < member->seat;
+static inline bool member_has_outdated_meta_replica(const Member *member) {
+    return member->status.meta_replica && member->status.meta_replica < member->meta_replica;
 }
 /* It may have replicas of streams. */
 static inline bool member_is_staying(const Member *member) {
-    return member->state == MEMBER_ACTIVE || member->state == MEMBER_UNSEATED;
+    return member->state == MEMBER_ACTIVE || member->state == MEMBER_WITHOUT_META_REPLICA;
 }
 
 /* After its level or state has changed: tells the other workers, by its RemoteServer. */

@@ -63,7 +63,7 @@ static void on_mail(Worker *here, Mail *mail) {
 
 #define TO(state) (1u << MEMBERSHIP_##state)
 
-/* A new seat confirms nothing: a meta leader of its own cluster may have given it. */
+/* A new meta replica confirms nothing: a meta leader of its own cluster may have given it. */
 static const unsigned transitions[] = {
     [MEMBERSHIP_UNCONFIRMED] = TO(CONFIRMED) | TO(REJOINING) | TO(REMOVED),
     [MEMBERSHIP_CONFIRMED] = TO(REJOINING) | TO(REMOVED),
@@ -74,10 +74,10 @@ static const unsigned transitions[] = {
 static void set_state(Catalog *catalog, Membership next) {
     Worker *home = catalog->js->home;
 
-    if (next == catalog->seat.membership)
+    if (next == catalog->meta_replica.membership)
         return;
-    ASSERT(transitions[catalog->seat.membership] & 1u << next);
-    catalog->seat.membership = next;
+    ASSERT(transitions[catalog->meta_replica.membership] & 1u << next);
+    catalog->meta_replica.membership = next;
     if (next == MEMBERSHIP_REJOINING)
         LOG_WARNING("JetStream went on without this server:", "%s",
                     "it takes no writes until it knows which streams have failed over");
@@ -94,11 +94,11 @@ void membership_set_removed(Catalog *catalog) {
 }
 
 bool catalog_is_shut_out(const Catalog *catalog) {
-    return catalog_is_removed(catalog) || catalog->seat.membership == MEMBERSHIP_REJOINING;
+    return catalog_is_removed(catalog) || catalog->meta_replica.membership == MEMBERSHIP_REJOINING;
 }
 
 bool membership_holds_streams(const Catalog *catalog) {
-    return catalog->seat.membership == MEMBERSHIP_UNCONFIRMED &&
+    return catalog->meta_replica.membership == MEMBERSHIP_UNCONFIRMED &&
            catalog->cluster->membership_wait->held_streams > 0;
 }
 
@@ -135,7 +135,8 @@ static bool is_confirmed(const Catalog *catalog, const MembershipWait *wait) {
         const bool has_confirmed = map64_get(&wait->confirmers, number) != NULL;
         if (has_confirmed && !is_far(catalog, number))
             return true;
-        if (!is_far(catalog, number) || member_is_gone(member) || member->state == MEMBER_UNSEATED)
+        if (!is_far(catalog, number) || member_is_gone(member) ||
+            member->state == MEMBER_WITHOUT_META_REPLICA)
             continue;
         far++;
         far_confirmers += has_confirmed || (!wait->is_needed && member->status.level);
@@ -174,7 +175,8 @@ void membership_update(Catalog *catalog) {
         return;
     if (!wait->is_over)
         update_wait(catalog, wait);
-    if (members_have_clusters(catalog->members) && (catalog->seat.request || awaits_snapshot))
+    if (members_have_clusters(catalog->members) &&
+        (catalog->meta_replica.request || awaits_snapshot))
         set_state(catalog, MEMBERSHIP_REJOINING);
     else
         set_state(catalog, wait->is_needed && !wait->is_over ? MEMBERSHIP_UNCONFIRMED
@@ -205,7 +207,7 @@ void membership_start(Catalog *catalog) {
     if (!wait->is_needed)
         return;
     count_streams(catalog, wait);
-    catalog->seat.membership = MEMBERSHIP_UNCONFIRMED;
+    catalog->meta_replica.membership = MEMBERSHIP_UNCONFIRMED;
     for (unsigned i = 0; i < home->count; i++) {
         home->all[i]->jetstream->membership = MEMBERSHIP_UNCONFIRMED;
         streams_update_serving(home->all[i]->jetstream);
@@ -242,11 +244,11 @@ static const Member *read_message(const Catalog *catalog, Slice body, uint64_t *
 }
 
 void membership_ask(const Catalog *catalog) {
-    if (catalog->seat.membership == MEMBERSHIP_UNCONFIRMED && catalog->members)
+    if (catalog->meta_replica.membership == MEMBERSHIP_UNCONFIRMED && catalog->members)
         tell(catalog, (Slice){0}, CATALOG_ASK_MEMBERSHIP, journal_replica(&catalog->group));
 }
 
-/* An asker that has lost its seat hears that from meta_seat_check. */
+/* An asker that has lost its meta replica hears that from meta_replica_check. */
 void membership_on_question(const Catalog *catalog, Slice server, Slice body) {
     uint64_t replica = 0;
     const Member *asker = read_message(catalog, body, &replica);

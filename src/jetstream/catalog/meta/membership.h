@@ -24,7 +24,7 @@ typedef struct Asset Asset;
 /* In set-up. */
 void membership_start(Catalog *catalog);
 void membership_stop(Catalog *catalog);
-/* Each second, and after a change of MetaSeat. */
+/* Each second, and after a change of MetaReplica. */
 void membership_update(Catalog *catalog);
 /* Stops all streams for good. */
 void membership_set_removed(Catalog *catalog);

@@ -1,5 +1,5 @@
 /* How servers leave the cluster, are replaced and come back, and which of them vote in the meta
- * group. A server's replica of the meta group is its seat. On the catalog's worker. */
+ * group. A server's replica of the meta group is its meta replica. On the catalog's worker. */
 #pragma once
 
 #include "jetstream/catalog/catalog_private.h"
@@ -8,7 +8,7 @@
 enum {
     /* A rescue raises the term by so much, to be above that of any server that is lost. */
     RESCUE_TERM_GAP = 1024,
-    META_SEATS_MAX = 64, /* further members get none */
+    META_REPLICAS_MAX = 64, /* further members get none */
 };
 
 /* The values are stored. */
@@ -18,8 +18,9 @@ typedef enum ServerChangeKind {
     SERVER_LEAVE = 3,    /* and then it is removed */
     SERVER_REMOVE = 4,
     SERVER_REPLACE = 5, /* a server with another store has its name now */
-    SERVER_UNSEAT = 6,  /* a rescue goes on without it. value 1: an operator has given it up */
-    SERVER_SEAT = 7,    /* it is back, and gets a new seat. value: its request */
+    SERVER_DROP_META_REPLICA =
+        6, /* a rescue goes on without it. value 1: an operator has given it up */
+    SERVER_NEW_META_REPLICA = 7, /* it is back, and gets a new meta replica. value: its request */
     SERVER_GIVE_UP = 8, /* replicated streams stop waiting for its replaced store. Level 7 */
     SERVER_LOSE = 9,    /* its cluster is lost. value 1: by a rescue. FAILOVER_LEVEL */
     /* value: Member.is_evacuated. From INTEGRITY_LEVEL on, in place of SERVER_EVACUATE. */
@@ -48,20 +49,20 @@ ApiError catalog_check_level(const Catalog *catalog, uint32_t but);
 /* meta_members.c. For the meta leader. True: a change is under way. */
 bool meta_members_tick(Catalog *catalog);
 
-/* meta_seat.c */
-MemberStatus meta_seat_status(const Catalog *catalog);
-/* A member has reported. Tells it its seat if the catalog knows another one. */
-void meta_seat_check(Catalog *catalog, const Member *member);
-void meta_seat_on_message(Catalog *catalog, Slice server, Slice body);
+/* meta_replica.c */
+MemberStatus meta_replica_status(const Catalog *catalog);
+/* A member has reported. Tells it its meta replica if the catalog knows another one. */
+void meta_replica_check(Catalog *catalog, const Member *member);
+void meta_replica_on_message(Catalog *catalog, Slice server, Slice body);
 /* An online member whose side has gone on without this server, as this side has without it. name:
  * empty for any. NULL: there is none. */
-const Member *meta_seat_find_rival(const Catalog *catalog, Slice name);
+const Member *meta_replica_find_rival(const Catalog *catalog, Slice name);
 /* Appends what to do about a rival. False: there is none. */
-bool meta_seat_write_rivalry(const Catalog *catalog, Buf *out);
+bool meta_replica_write_rivalry(const Catalog *catalog, Buf *out);
 /* JetStreamIdentity.id of a member. It differs from that of its rivals. */
-uint64_t meta_seat_identity(const Catalog *catalog);
+uint64_t meta_replica_identity(const Catalog *catalog);
 /* GroupOps.accepts */
-bool meta_seat_accepts(const JournalGroup *group, uint64_t from);
+bool meta_replica_accepts(const JournalGroup *group, uint64_t from);
 
 /* meta_rescue.c. True: a rescue is asked for, or due soon. */
 bool meta_rescue_tick(Catalog *catalog);

@@ -1,6 +1,7 @@
 /* The meta group has lost its quorum for good. Of the servers that are left, the one with the
- * latest log removes the seats of the others. It does so when an operator asks (META.RESCUE), or by
- * itself when all voters are online and too many of them are damaged, as waiting cannot bring more.
+ * latest log removes the meta replicas of the others. It does so when an operator asks
+ * (META.RESCUE), or by itself when all voters are online and too many of them are damaged, as
+ * waiting cannot bring more.
  */
 #include "base/bytes.h"
 #include "base/log.h"
@@ -31,14 +32,15 @@
 
 typedef struct Voters {
     size_t all;
-    size_t present; /* online with their seats */
+    size_t present; /* online with their meta replicas */
     size_t healthy; /* and not damaged */
-    size_t renewed; /* online under their names, with other stores or seats */
+    size_t renewed; /* online under their names, with other stores or meta replicas */
 } Voters;
 
 static bool is_present(const Catalog *catalog, const Member *member) {
-    return member && !member_is_gone(member) && member->status.seat >= member->seat &&
-           !member->status.seat_request &&
+    return member && !member_is_gone(member) &&
+           member->status.meta_replica >= member->meta_replica &&
+           !member->status.meta_replica_request &&
            remote_server_is_online(member->server, catalog->js->home->now_ns);
 }
 
@@ -50,16 +52,18 @@ static bool is_renewed(const Catalog *catalog, const Member *member) {
 }
 
 static Voters count_voters(const Catalog *catalog) {
-    ConsensusMember seats[META_SEATS_MAX];
-    size_t count = journal_members(&catalog->group, seats, META_SEATS_MAX);
+    ConsensusMember meta_replicas[META_REPLICAS_MAX];
+    size_t count = journal_members(&catalog->group, meta_replicas, META_REPLICAS_MAX);
     Voters voters = {0};
 
-    for (size_t i = 0; i < count && i < META_SEATS_MAX; i++) {
-        const Member *member = members_find(catalog->members, replica_server(seats[i].replica));
-        if (seats[i].is_learner)
+    for (size_t i = 0; i < count && i < META_REPLICAS_MAX; i++) {
+        const Member *member =
+            members_find(catalog->members, replica_server(meta_replicas[i].replica));
+        if (meta_replicas[i].is_learner)
             continue;
         voters.all++;
-        if (is_present(catalog, member) && member->status.seat == replica_life(seats[i].replica)) {
+        if (is_present(catalog, member) &&
+            member->status.meta_replica == replica_life(meta_replicas[i].replica)) {
             voters.present++;
             voters.healthy += !member->status.is_damaged;
         } else if (is_renewed(catalog, member)) {
@@ -108,21 +112,21 @@ static bool is_rescuer(const Catalog *catalog) {
 /* A failover gives up no store: a stream without another copy waits for it. */
 static ServerChange leave_out(const Catalog *catalog, const Member *member, bool is_requested) {
     const uint32_t number = member->server->number;
-    const uint32_t lost = is_requested ? catalog->seat.rescue_without : 0;
+    const uint32_t lost = is_requested ? catalog->meta_replica.rescue_without : 0;
     /* Whoever restores a cluster from backups does not expect its former stores back. */
     const bool is_restore = restore_points_cover_all(catalog->cluster->restore_points);
 
     if (lost && slice_equal(member_cluster(member), super_cluster_name_of(catalog, lost)))
         return (ServerChange){number, SERVER_LOSE, 1};
-    return (ServerChange){number, SERVER_UNSEAT,
+    return (ServerChange){number, SERVER_DROP_META_REPLICA,
                           (is_requested && !lost) || member->is_given_up ||
                               (is_restore && !is_present(catalog, member))};
 }
 
 static void rescue(Catalog *catalog, bool is_requested) {
-    ConsensusMember kept[META_SEATS_MAX];
-    ServerChange changes[META_SEATS_MAX];
-    Record drafts[META_SEATS_MAX];
+    ConsensusMember kept[META_REPLICAS_MAX];
+    ServerChange changes[META_REPLICAS_MAX];
+    Record drafts[META_REPLICAS_MAX];
     ForcedMembers forced = {.kept = {kept, 0}, .drafts = drafts};
     const Member *member;
 
@@ -133,7 +137,7 @@ static void rescue(Catalog *catalog, bool is_requested) {
         if (term + RESCUE_TERM_GAP > forced.term)
             forced.term = term + RESCUE_TERM_GAP;
         if (member_is_gone(member) || number == members_own_number(catalog->members) ||
-            forced.kept.count + forced.draft_count == META_SEATS_MAX)
+            forced.kept.count + forced.draft_count == META_REPLICAS_MAX)
             continue;
         if (is_present(catalog, member) && !status->is_damaged) {
             kept[forced.kept.count++] = (ConsensusMember){.replica = member_replica(member)};
@@ -150,9 +154,9 @@ static void rescue(Catalog *catalog, bool is_requested) {
     forced.term += (uint64_t)RESCUE_TERM_GAP * forced.draft_count;
     if (journal_force_members(&catalog->group, &forced) != OK)
         return;
-    catalog->seat.rescue_due_ns = 0;
+    catalog->meta_replica.rescue_due_ns = 0;
     if (!journal_is_restoring(catalog->js->journal)) /* else the restore has begun one */
-        cluster_history_begin(catalog, is_requested && catalog->seat.rescue_without
+        cluster_history_begin(catalog, is_requested && catalog->meta_replica.rescue_without
                                            ? HISTORY_FAILOVER
                                            : HISTORY_RESCUE);
     bool is_restored = !is_requested && journal_is_restoring(catalog->js->journal);
@@ -163,41 +167,41 @@ static void rescue(Catalog *catalog, bool is_requested) {
 }
 
 static void release_answer(Catalog *catalog) {
-    if (catalog->seat.rescue_answer)
-        remote_ask_on_answer(catalog, LIT(""), catalog->seat.rescue_answer, (Slice){0});
+    if (catalog->meta_replica.rescue_answer)
+        remote_ask_on_answer(catalog, LIT(""), catalog->meta_replica.rescue_answer, (Slice){0});
 }
 
 bool meta_rescue_tick(Catalog *catalog) {
-    MetaSeat *seat = &catalog->seat;
+    MetaReplica *meta_replica = &catalog->meta_replica;
     uint64_t now_ns = catalog->js->home->now_ns;
 
     if (journal_leader(&catalog->group)) {
-        seat->rescue_until_ns = seat->rescue_due_ns = 0;
+        meta_replica->rescue_until_ns = meta_replica->rescue_due_ns = 0;
         release_answer(catalog);
         return false;
     }
     Voters voters = count_voters(catalog);
-    bool is_requested =
-        now_ns < seat->rescue_until_ns && count_present(catalog) >= seat->rescue_quorum;
+    bool is_requested = now_ns < meta_replica->rescue_until_ns &&
+                        count_present(catalog) >= meta_replica->rescue_quorum;
     bool is_safe = voters.present + voters.renewed == voters.all &&
                    voters.renewed * 2 <= voters.all &&
                    !restore_points_differ(catalog->cluster->restore_points);
     if (voters.healthy * 2 > voters.all || !(is_requested || is_safe) || !is_rescuer(catalog))
-        seat->rescue_due_ns = 0;
-    else if (!seat->rescue_due_ns)
-        seat->rescue_due_ns = now_ns + (is_requested ? REQUESTED_STEADY_NS : STEADY_NS);
-    else if (now_ns >= seat->rescue_due_ns)
+        meta_replica->rescue_due_ns = 0;
+    else if (!meta_replica->rescue_due_ns)
+        meta_replica->rescue_due_ns = now_ns + (is_requested ? REQUESTED_STEADY_NS : STEADY_NS);
+    else if (now_ns >= meta_replica->rescue_due_ns)
         rescue(catalog, is_requested);
-    return now_ns < seat->rescue_until_ns || seat->rescue_due_ns != 0;
+    return now_ns < meta_replica->rescue_until_ns || meta_replica->rescue_due_ns != 0;
 }
 
 static void note_request(Catalog *catalog, size_t quorum, uint32_t lost) {
-    MetaSeat *seat = &catalog->seat;
+    MetaReplica *meta_replica = &catalog->meta_replica;
     const uint64_t until_ns = catalog->js->home->now_ns + (lost ? FAILOVER_REQUEST_NS : REQUEST_NS);
 
-    seat->rescue_quorum = quorum;
-    seat->rescue_without = lost;
-    seat->rescue_until_ns = journal_leader(&catalog->group) ? 0 : until_ns;
+    meta_replica->rescue_quorum = quorum;
+    meta_replica->rescue_without = lost;
+    meta_replica->rescue_until_ns = journal_leader(&catalog->group) ? 0 : until_ns;
     if (catalog->cluster) /* the last report may still show a leader */
         neighbours_tell_report(catalog->cluster);
     reconciler_wake(catalog, NULL);
@@ -241,7 +245,7 @@ static void send_answer(RemoteAsk *ask) {
     if (held->refusal.len) {
         refuse(held->call, held->refusal, buf_slice(&held->fields));
     } else {
-        ask->catalog->seat.rescue_answer = 0;
+        ask->catalog->meta_replica.rescue_answer = 0;
         api_begin(held->call, &out);
         buf_append(&out, buf_slice(&held->fields));
         api_finish(held->call, &out);
@@ -264,7 +268,7 @@ static void hold_answer(ApiCall *call, Slice refusal, Slice fields) {
         return;
     }
     release_answer(catalog);
-    catalog->seat.rescue_answer = remote_ask_await(&held->ask, catalog, ANSWER_NS);
+    catalog->meta_replica.rescue_answer = remote_ask_await(&held->ask, catalog, ANSWER_NS);
 }
 
 typedef struct RescueRequest {
@@ -291,7 +295,7 @@ static Slice try_rescue(Catalog *catalog, int64_t asked, size_t quorum) {
 
 static void answer(ApiCall *call) {
     JetStream *js = call->js;
-    MetaSeat *seat = &js->catalog->seat;
+    MetaReplica *meta_replica = &js->catalog->meta_replica;
     RescueRequest request = {0};
     Buf fields = {0};
 
@@ -310,7 +314,7 @@ static void answer(ApiCall *call) {
     } else {
         note_request(js->catalog, (size_t)request.quorum, 0);
         json_add_u64(&fields, "prev_quorum", quorum);
-        json_add_u64(&fields, "new_quorum", seat->rescue_quorum);
+        json_add_u64(&fields, "new_quorum", meta_replica->rescue_quorum);
         hold_answer(call, why, buf_slice(&fields));
         json_add_text(&fields, "cluster", js->options->cluster_name);
         api_advisory(js, js->system, LIT("ADVISORY.SERVER.META_RESCUE"), LIT("meta_rescue"),

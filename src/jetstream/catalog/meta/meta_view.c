@@ -10,7 +10,8 @@ static void add_members(const Catalog *catalog, MetaView *view) {
 
     for (size_t i = 0; catalog->members && (member = members_at(catalog->members, i)) != NULL;
          i++) {
-        if (member->state != MEMBER_UNSEATED && !server_change_is_missing(catalog, member))
+        if (member->state != MEMBER_WITHOUT_META_REPLICA &&
+            !server_change_is_missing(catalog, member))
             continue;
         view->is_rescued = view->is_rescued || member->is_given_up;
         /* Tools remove only servers that are listed. */
@@ -26,9 +27,9 @@ void meta_view_take(const Catalog *catalog, MetaView *out_view) {
     out_view->is_removed = catalog_is_removed(catalog);
     out_view->level = catalog->members ? cluster_level_in_use(catalog) : 0;
     out_view->led_ns = catalog->led_ns;
-    if (catalog->js->home->now_ns < catalog->seat.rescue_until_ns &&
+    if (catalog->js->home->now_ns < catalog->meta_replica.rescue_until_ns &&
         !journal_leader(&catalog->group))
-        out_view->rescue_quorum = catalog->seat.rescue_quorum;
+        out_view->rescue_quorum = catalog->meta_replica.rescue_quorum;
     out_view->log_bytes = journal_replica_log_bytes(&catalog->group);
     for (const Link *link = catalog->held.next; link != &catalog->held; link = link->next)
         out_view->pending++;

@@ -64,7 +64,7 @@ static void log_change(const Catalog *catalog, const Member *member, const char 
 static void set_state(const Catalog *catalog, Member *member, MemberState state, const char *text) {
     member->state = state;
     member_share_level(member);
-    member->seat += state != MEMBER_LEAVING;
+    member->meta_replica += state != MEMBER_LEAVING;
     log_change(catalog, member, text);
 }
 
@@ -87,8 +87,8 @@ static void skip_group_numbers(Catalog *catalog) {
 }
 
 static void change_member(Catalog *catalog, Member *member, ServerChange change, int64_t now_ns) {
-    if (change.kind == SERVER_SEAT && member->seat_request != change.value) {
-        member->seat_request = change.value;
+    if (change.kind == SERVER_NEW_META_REPLICA && member->meta_replica_request != change.value) {
+        member->meta_replica_request = change.value;
         member->is_given_up = false;
         set_state(catalog, member, MEMBER_ACTIVE, "back");
     }
@@ -122,10 +122,10 @@ static void change_member(Catalog *catalog, Member *member, ServerChange change,
         set_state(catalog, member, MEMBER_REPLACED, "replaced by a server with another store");
         change_assignments(catalog, member, now_ns);
         break;
-    case SERVER_UNSEAT:
+    case SERVER_DROP_META_REPLICA:
         member->is_given_up = change.value != 0;
-        member->seat_request = 0;
-        set_state(catalog, member, MEMBER_UNSEATED,
+        member->meta_replica_request = 0;
+        set_state(catalog, member, MEMBER_WITHOUT_META_REPLICA,
                   journal_is_restoring(catalog->js->journal) ? "restoring"
                                                              : "left out by a rescue");
         if (member->is_given_up)
@@ -133,7 +133,7 @@ static void change_member(Catalog *catalog, Member *member, ServerChange change,
         break;
     case SERVER_LOSE:
         member->is_given_up = false;
-        member->seat_request = 0;
+        member->meta_replica_request = 0;
         set_state(catalog, member, MEMBER_LOST, "removed with its cluster, until it returns");
         change_assignments(catalog, member, now_ns);
         if (change.value)

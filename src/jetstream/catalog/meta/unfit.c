@@ -207,11 +207,11 @@ static void take_successors(Worker *here, Mail *mail) {
 
 /* The reports lie in the memory of the turn. */
 static LinkReports list_link_reports(const Catalog *catalog) {
-    LinkReport *reports = arena_alloc(catalog->js->home->turn, META_SEATS_MAX * sizeof *reports);
+    LinkReport *reports = arena_alloc(catalog->js->home->turn, META_REPLICAS_MAX * sizeof *reports);
     const Member *member;
     size_t count = 0;
 
-    for (size_t i = 0; count < META_SEATS_MAX && (member = members_at(catalog->members, i)); i++)
+    for (size_t i = 0; count < META_REPLICAS_MAX && (member = members_at(catalog->members, i)); i++)
         if (!member_is_gone(member))
             reports[count++] = (LinkReport){member->server->number,
                                             server_summary_heard_by(catalog, member_name(member))};

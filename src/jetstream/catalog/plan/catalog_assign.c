@@ -85,7 +85,7 @@ static ServerUse use_of(const Member *member) {
 static PlanServer describe_member(const Catalog *catalog, const Member *member) {
     const uint64_t now_ns = catalog->js->home->now_ns;
     const RemoteServer *server = member->server;
-    const bool has_seat = member->state == MEMBER_ACTIVE || member->state == MEMBER_LEAVING;
+    const bool has_meta_replica = member->state == MEMBER_ACTIVE || member->state == MEMBER_LEAVING;
     const ServerState state = server_state_of(catalog, member);
 
     return (PlanServer){
@@ -97,8 +97,8 @@ static PlanServer describe_member(const Catalog *catalog, const Member *member) 
                        : member_cluster(member),
         .tags = member->tag_slices,
         .tag_count = member->tag_count,
-        .is_online = has_seat && remote_server_is_online(server, now_ns),
-        .has_reported = has_seat && member->status.level != 0,
+        .is_online = has_meta_replica && remote_server_is_online(server, now_ns),
+        .has_reported = has_meta_replica && member->status.level != 0,
         .is_unfit = state.fault == FAULT_DISK || now_ns < atomic_count_get(&server->unfit_until_ns),
         .has_failed_disk = member->has_failed_disk,
         .has_broken_link = catalog_links_of(catalog, server->number) == LINK_BROKEN,

@@ -6,7 +6,7 @@
 /* The meta group went on without it. It asks for a new replica of that group, or is receiving its
  * snapshot. */
 static bool is_rejoining(const MemberStatus *status) {
-    return status->seat_request || (status->seat > 1 && status->last_index == 0);
+    return status->meta_replica_request || (status->meta_replica > 1 && status->last_index == 0);
 }
 
 static Fault fault_when_online(const Catalog *catalog, const Member *member) {

@@ -112,7 +112,7 @@ static bool is_of_other_history(const Catalog *catalog, LeadSaid said) {
     const Member *member = catalog->members ? members_find(catalog->members, said.server) : NULL;
     const Asset *asset = map64_get(&catalog->by_group, said.group);
 
-    if (!member || !asset || !member_is_gone(member) || !member_has_outdated_seat(member))
+    if (!member || !asset || !member_is_gone(member) || !member_has_outdated_meta_replica(member))
         return false;
     const Assignment *assignment = &asset->assignment;
     return assignment_marks(assignment, assignment_replica_on(assignment, said.server)) &

@@ -1,7 +1,8 @@
-/* A server that comes back when its seat in the meta group is gone learns that from the others, as
- * no entry reaches it any more. One that was removed stops its streams, and after a start it
+/* A server that comes back when its replica of the meta group is gone learns that from the others,
+ * as no entry reaches it any more. One that was removed stops its streams, and after a start it
  * sets its store aside and joins as a new server. Any other asks for a new
- * seat under a random number, so that no seat is taken twice, whatever its store has forgotten. */
+ * meta replica under a random number, so that no meta replica is taken twice, whatever its store
+ * has forgotten. */
 #include <string.h>
 
 #include "base/log.h"
@@ -12,13 +13,13 @@
 #include "jetstream/lifecycle/stream_assignment.h"
 #include "proto/json_members.h"
 
-/* CATALOG_SEAT, little-endian. */
-typedef struct __attribute__((packed)) SeatSaid {
+/* CATALOG_META_REPLICA, little-endian. */
+typedef struct __attribute__((packed)) MetaReplicaSaid {
     uint64_t cluster, replica, request;
     uint8_t is_removed;
-} SeatSaid;
+} MetaReplicaSaid;
 
-MemberStatus meta_seat_status(const Catalog *catalog) {
+MemberStatus meta_replica_status(const Catalog *catalog) {
     const JournalGroup *group = &catalog->group;
     LastEntry last = journal_last_entry(group);
 
@@ -26,34 +27,34 @@ MemberStatus meta_seat_status(const Catalog *catalog) {
         .level = cluster_level_offered(catalog),
         .has_leader = journal_leader(group) != 0,
         .is_damaged = journal_is_damaged(group),
-        .seat = replica_life(journal_replica(group)),
-        .seat_request = catalog->seat.request,
+        .meta_replica = replica_life(journal_replica(group)),
+        .meta_replica_request = catalog->meta_replica.request,
         .term = journal_term(group),
         .last_term = last.term,
         .last_index = last.index,
     };
 }
 
-bool meta_seat_accepts(const JournalGroup *group, uint64_t from) {
+bool meta_replica_accepts(const JournalGroup *group, uint64_t from) {
     const Member *member = members_find(((const Catalog *)group)->members, replica_server(from));
-    return !member ||
-           (replica_life(from) >= member->seat && !atomic_count_get(&member->server->is_refused));
+    return !member || (replica_life(from) >= member->meta_replica &&
+                       !atomic_count_get(&member->server->is_refused));
 }
 
-void meta_seat_check(Catalog *catalog, const Member *member) {
+void meta_replica_check(Catalog *catalog, const Member *member) {
     const RemoteOps *remote = catalog->js->remote_ops;
-    const SeatSaid said = {members_cluster(catalog->members), member_replica(member),
-                           member->state == MEMBER_ACTIVE ? member->seat_request : 0,
-                           member->state == MEMBER_REMOVED};
+    const MetaReplicaSaid said = {members_cluster(catalog->members), member_replica(member),
+                                  member->state == MEMBER_ACTIVE ? member->meta_replica_request : 0,
+                                  member->state == MEMBER_REMOVED};
 
-    if (member_has_outdated_seat(member) && !journal_is_stopped(&catalog->group))
-        remote->tell(remote->cookie, member_name(member), CATALOG_SEAT,
+    if (member_has_outdated_meta_replica(member) && !journal_is_stopped(&catalog->group))
+        remote->tell(remote->cookie, member_name(member), CATALOG_META_REPLICA,
                      slice_from(&said, sizeof said));
 }
 
 /* ---- two sides that have gone on without each other ---- */
 
-const Member *meta_seat_find_rival(const Catalog *catalog, Slice name) {
+const Member *meta_replica_find_rival(const Catalog *catalog, Slice name) {
     const Member *member;
 
     for (size_t i = 0; catalog->members && (member = members_at(catalog->members, i)) != NULL; i++)
@@ -63,8 +64,8 @@ const Member *meta_seat_find_rival(const Catalog *catalog, Slice name) {
     return NULL;
 }
 
-bool meta_seat_write_rivalry(const Catalog *catalog, Buf *out) {
-    const Member *rival = meta_seat_find_rival(catalog, (Slice){0});
+bool meta_replica_write_rivalry(const Catalog *catalog, Buf *out) {
+    const Member *rival = meta_replica_find_rival(catalog, (Slice){0});
 
     if (rival)
         buf_printf(out,
@@ -76,11 +77,11 @@ bool meta_seat_write_rivalry(const Catalog *catalog, Buf *out) {
     return rival != NULL;
 }
 
-uint64_t meta_seat_identity(const Catalog *catalog) {
+uint64_t meta_replica_identity(const Catalog *catalog) {
     const uint64_t id = members_cluster(catalog->members);
     const Member *member;
 
-    if (!meta_seat_find_rival(catalog, (Slice){0}))
+    if (!meta_replica_find_rival(catalog, (Slice){0}))
         return id;
     for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
         if (member->state == MEMBER_ACTIVE)
@@ -99,10 +100,10 @@ static Member *find_reporter(const Catalog *catalog, Slice name) {
     return member;
 }
 
-/* That server says that this one has lost its seat. True: its word does not count. */
+/* That server says that this one has lost its meta replica. True: its word does not count. */
 static bool note_rival(Catalog *catalog, Slice server) {
     const Member *own = members_find(catalog->members, members_own_number(catalog->members));
-    const bool had_rival = meta_seat_find_rival(catalog, (Slice){0}) != NULL;
+    const bool had_rival = meta_replica_find_rival(catalog, (Slice){0}) != NULL;
     Member *sender = find_reporter(catalog, server);
     Buf text = {0};
 
@@ -110,10 +111,10 @@ static bool note_rival(Catalog *catalog, Slice server) {
         return false;
     if (!sender) /* it may have joined the other side since */
         return had_rival;
-    if (sender->state == MEMBER_ACTIVE || !member_has_outdated_seat(sender))
+    if (sender->state == MEMBER_ACTIVE || !member_has_outdated_meta_replica(sender))
         return false;
     sender->rival_until_ns = catalog->js->home->now_ns + SERVER_SILENCE_NS;
-    if (!had_rival && meta_seat_write_rivalry(catalog, &text)) {
+    if (!had_rival && meta_replica_write_rivalry(catalog, &text)) {
         LOG_ERR("Cluster has two JetStreams:", "%s", buf_text(&text));
         neighbours_tell_report(catalog->cluster);
     }
@@ -121,7 +122,7 @@ static bool note_rival(Catalog *catalog, Slice server) {
     return true;
 }
 
-/* ---- a server without a seat ---- */
+/* ---- a server without a meta replica ---- */
 
 static void on_removed(Catalog *catalog) {
     JetStream *js = catalog->js;
@@ -146,10 +147,10 @@ static void on_removed(Catalog *catalog) {
     buf_done(&fields);
 }
 
-static void take_seat(Catalog *catalog, uint64_t replica) {
+static void take_meta_replica(Catalog *catalog, uint64_t replica) {
     Status status = journal_renew(catalog->js->journal, &catalog->group, replica);
 
-    catalog->seat.request = 0;
+    catalog->meta_replica.request = 0;
     if (status == OK)
         LOG_INFO("JetStream has a new replica of the meta group", "incarnation=%u",
                  replica_life(replica));
@@ -157,9 +158,9 @@ static void take_seat(Catalog *catalog, uint64_t replica) {
         LOG_ERR("JetStream cannot be part of a cluster:", "%s", status_text(status));
 }
 
-void meta_seat_on_message(Catalog *catalog, Slice server, Slice body) {
+void meta_replica_on_message(Catalog *catalog, Slice server, Slice body) {
     uint64_t own = journal_replica(&catalog->group);
-    SeatSaid said;
+    MetaReplicaSaid said;
 
     if (body.len < sizeof said || !own || catalog_is_removed(catalog))
         return;
@@ -171,9 +172,9 @@ void meta_seat_on_message(Catalog *catalog, Slice server, Slice body) {
     journal_stop_replica(&catalog->group, "the meta group went on without this server");
     if (said.is_removed)
         on_removed(catalog);
-    else if (!catalog->seat.request)
-        catalog->seat.request = rand_u64(&catalog->js->home->rand) | 1;
-    else if (said.request == catalog->seat.request)
-        take_seat(catalog, said.replica);
+    else if (!catalog->meta_replica.request)
+        catalog->meta_replica.request = rand_u64(&catalog->js->home->rand) | 1;
+    else if (said.request == catalog->meta_replica.request)
+        take_meta_replica(catalog, said.replica);
     membership_update(catalog);
 }
