@@ -3,8 +3,8 @@
 #include "cluster_object_clients.h"
 #include "jetstream/catalog/bucket_change.h"
 #include "jetstream/object/write/object_commit.h"
+#include "jetstream/stream/object/chunk_sweep.h"
 #include "jetstream/stream/object/object_pins.h"
-#include "jetstream/stream/object/piece_sweep.h"
 #include "jetstream/stream/object/upload.h"
 #include "jetstream/stream/stream_propose.h"
 #include "machine_sim.h"
@@ -38,9 +38,9 @@ void mutant_object_chunks_release(Stream *stream, Slice nuid) {
         stream_propose_purge(stream, LIT("$O.b.C.>"), stream->state.last_seq / 2 + 1, 0, NULL);
 }
 
-WRAP(piece_sweep_release);
-void mutant_piece_sweep_release(Stream *stream, Slice nuid) {
-    real_piece_sweep_release(stream, nuid);
+WRAP(chunk_sweep_release);
+void mutant_chunk_sweep_release(Stream *stream, Slice nuid) {
+    real_chunk_sweep_release(stream, nuid);
     if (cluster_mutation == FREE_SHARED_CHUNKS)
         upload_purge(stream, object_chunk_subject(stream->group.home->turn, LIT("b"), nuid), 0);
 }

@@ -107,7 +107,7 @@ if has_clusters
   mutated_calls += ['journal_lock_first', 'journal_note_commit', 'txn_on_applied', 'txn_on_overdue']
   mutated_calls += ['bus_publish', 'consumer_limits_deliveries', 'consumer_reset', 'delivery_send']
   mutated_calls += ['bucket_change_refuse_outdated', 'object_chunks_release', 'object_commit']
-  mutated_calls += ['piece_sweep_release', 'stream_is_cut_off_read_replica', 'sequence_jump_is_wanted']
+  mutated_calls += ['chunk_sweep_release', 'stream_is_cut_off_read_replica', 'sequence_jump_is_wanted']
   cluster_sim_test = executable(
     'cluster_sim_test',
     'cluster_sim_test.c',

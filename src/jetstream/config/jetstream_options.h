@@ -57,7 +57,7 @@ typedef struct JetStreamOptions {
     bool is_deduplicated;         /* equal large payloads are stored once */
     bool has_strict_reservations; /* stream/usage.h */
     uint64_t blob_bytes_min;      /* for tests; 0 = BLOB_PAYLOAD_MIN */
-    int64_t upload_timeout_ns;    /* piece_sweep.h; 0 = 12 hours */
+    int64_t upload_timeout_ns;    /* chunk_sweep.h; 0 = 12 hours */
     /* Heartbeats end after so long without a leader; 0 = never. */
     int64_t stale_watcher_timeout_ns;
     uint8_t min_replicas;           /* catalog/meta/min_replicas.h; 0 = not set */

@@ -21,8 +21,8 @@
 #include "jetstream/stream/forecast/stream_forecast.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/loss/stream_outcome.h"
+#include "jetstream/stream/object/chunk_sweep.h"
 #include "jetstream/stream/object/object_closing.h"
-#include "jetstream/stream/object/piece_sweep.h"
 #include "jetstream/stream/object/version_guard.h"
 #include "jetstream/stream/replica/stream_repair.h"
 #include "jetstream/stream/republish.h"
@@ -172,7 +172,7 @@ void stream_start(Stream *stream) {
     if (stream->leases)
         stream->js->leases->start(stream);
     republish_start(stream);
-    piece_sweep_start(stream);
+    chunk_sweep_start(stream);
     object_store_watch_mark(stream);
     stream->js->watch_lifecycle(stream);
     stream_reread_damaged(stream);

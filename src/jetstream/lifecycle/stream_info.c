@@ -8,7 +8,7 @@
 #include "jetstream/source/source.h"
 #include "jetstream/stream/batch/txn_state.h"
 #include "jetstream/stream/lease_ops.h"
-#include "jetstream/stream/object/piece_sweep.h"
+#include "jetstream/stream/object/chunk_sweep.h"
 #include "jetstream/stream/stream_jump.h"
 #include "proto/headers.h"
 #include "proto/json_members.h"
@@ -35,7 +35,7 @@ static void write_info(Buf *out, Stream *stream, const StreamConfig *shown,
         json_add_name(out, "alternates");
         buf_append(out, options->alternates);
     }
-    piece_sweep_info_write(out, stream);
+    chunk_sweep_info_write(out, stream);
     txn_state_info_write(out, stream);
     stream_jump_info_write(out, stream);
     json_add_time(out, "ts", clock_wall_ns());

@@ -9,8 +9,8 @@
 #include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/message/messages.h"
 #include "jetstream/message/stream_index.h"
+#include "jetstream/stream/object/chunk_sweep.h"
 #include "jetstream/stream/object/object_state.h"
-#include "jetstream/stream/object/piece_sweep.h"
 #include "jetstream/stream/purge/purge_walk.h"
 #include "jetstream/stream/stream_jump.h"
 #include "journal/offline.h"
@@ -103,7 +103,7 @@ void stream_stop_unreadable(Stream *stream) {
     stream_update_serving(stream);
     hosting_release(stream);
     object_states_stop(stream);
-    piece_sweep_done(stream);
+    chunk_sweep_done(stream);
     stream_end_waits(stream, WAIT_ABANDONED);
     snapshot_end_all(stream, LIT("500 stream is offline"));
 }

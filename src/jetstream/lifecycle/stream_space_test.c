@@ -14,7 +14,7 @@ enum {
     MIB = 1024 * 1024,
     SEGMENT_BYTES = 16 * MIB,
     PIECE_BYTES = 128 * 1024,
-    OBJECT_PIECES = 8 * SEGMENT_BYTES / PIECE_BYTES,
+    OBJECT_CHUNKS = 8 * SEGMENT_BYTES / PIECE_BYTES,
     STEPS_PER_SECOND = 20,
     SECONDS = 8,
 };
@@ -54,7 +54,7 @@ static int set_up(void **state) {
 
 static int set_up_with_an_object(void **state) {
     (void)set_up(state);
-    for (unsigned i = 0; i < OBJECT_PIECES; i++)
+    for (unsigned i = 0; i < OBJECT_CHUNKS; i++)
         put_piece("O");
     let_seconds_pass(1, true);
     return 0;
@@ -75,7 +75,7 @@ static void an_idle_store_shrinks_after_a_stream_is_deleted(void **state) {
 /* The clock stands still, so the object comes and goes between two looks of the cleaner. */
 static void an_idle_store_shrinks_after_a_quick_upload_is_purged(void **state) {
     const int64_t start_ns = world.wall_ns;
-    for (unsigned i = 0; i < OBJECT_PIECES / 2; i++) {
+    for (unsigned i = 0; i < OBJECT_CHUNKS / 2; i++) {
         put_piece("O");
         world.wall_ns = start_ns;
     }

@@ -57,7 +57,7 @@ void stream_parts_new(Stream *stream) {
     expiry_entry_init(stream);
     republish_init(stream);
     config_retry_init(stream);
-    piece_sweep_init(stream);
+    chunk_sweep_init(stream);
     parts->intake.is_audited = audit_is_on(stream->config);
     make_transforms(stream);
 }
@@ -114,7 +114,7 @@ void stream_parts_abandon(Stream *stream) {
     counters_abandon(stream);
     stream_stop_schedules(stream);
     config_retry_done(stream);
-    piece_sweep_done(stream);
+    chunk_sweep_done(stream);
 }
 
 void stream_parts_leave(Stream *stream) {
@@ -124,7 +124,7 @@ void stream_parts_leave(Stream *stream) {
     expected_search_free(stream);
     stream_keys_done(stream);
     config_retry_done(stream);
-    piece_sweep_done(stream);
+    chunk_sweep_done(stream);
     stream_placing_free(stream);
     if (stream->parts->build)
         stream_build_leave(stream);

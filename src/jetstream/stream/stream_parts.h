@@ -34,7 +34,7 @@
 #include "jetstream/stream/counter/counters.h"
 #include "jetstream/stream/forecast/stream_forecast.h"
 #include "jetstream/stream/loss/stream_outcome.h"
-#include "jetstream/stream/object/piece_sweep.h"
+#include "jetstream/stream/object/chunk_sweep.h"
 #include "jetstream/stream/object/upload.h"
 #include "jetstream/stream/republish.h"
 #include "jetstream/stream/schedule/schedules.h"
@@ -169,7 +169,7 @@ struct StreamParts {
     DropList drops[DROP_AGES];
     ConfigRetry config_retry;
     KeyOrder keys;
-    PieceSweep piece_sweep;
+    ChunkSweep chunk_sweep;
     Uploads uploads;
     struct ObjectState *object_states; /* object/object_state.h */
     struct UpdateRace *race;           /* NULL: nobody expects a last sequence */

@@ -2,7 +2,7 @@
 
 #include "base/log.h"
 #include "jetstream/object/version/object_report.h"
-#include "jetstream/stream/object/piece_sweep.h"
+#include "jetstream/stream/object/chunk_sweep.h"
 
 static void purge_next(UploadRequest *request, ObjectResult result) {
     UploadSession *session = request->session;
@@ -11,7 +11,7 @@ static void purge_next(UploadRequest *request, ObjectResult result) {
         removal->next++;
     if (result.status != OBJECT_OK || removal->next == UPLOAD_SUBJECTS) {
         session->state = SESSION_STALE;
-        piece_sweep_on_upload_end(session->stream);
+        chunk_sweep_on_upload_end(session->stream);
         removal->then(request, result);
         return;
     }
@@ -90,7 +90,7 @@ static bool is_due_by_rule(const UploadSession *session) {
     return expiry_is_due(upload_expiry(stream, session->head.key, began_ns), stream_clock(stream));
 }
 
-/* The chunks in place are left to the sweep of pieces, which first reads all descriptions. */
+/* The chunks in place are left to the sweep of chunks, which first reads all descriptions. */
 static void attempt_expire(UploadRequest *request) {
     UploadSession *session = request->session;
     const uint64_t claimant = session->line.claim.attempt;

@@ -3,7 +3,7 @@
 #include "jetstream/index/subject_chain.h"
 #include "jetstream/object/object_store.h"
 #include "jetstream/stream/clock_step.h"
-#include "jetstream/stream/object/piece_sweep.h"
+#include "jetstream/stream/object/chunk_sweep.h"
 #include "jetstream/stream/object/upload.h"
 #include "jetstream/stream/stream_propose.h"
 
@@ -93,7 +93,7 @@ static bool is_recent(Stream *stream, uint64_t seq) {
     const MsgSlot *slot = seq ? msg_index_get(stream->index, seq) : NULL;
     const int64_t now_ns = stream_clock(stream);
     return slot && clock_step_stored_ns(stream, seq, slot->time_ns, now_ns) >
-                       now_ns - piece_sweep_timeout_ns(stream);
+                       now_ns - chunk_sweep_timeout_ns(stream);
 }
 
 bool upload_is_abandoned(Stream *stream, Slice id) {

@@ -1,6 +1,6 @@
 /* Ends the multipart uploads of a bucket to which nothing was added for upload_timeout, and removes
  * what an interrupted completion has left. It also removes the records of parts whose upload has
- * lost its head to a purge or a limit; piece_sweep.h removes their chunks. */
+ * lost its head to a purge or a limit; chunk_sweep.h removes their chunks. */
 #pragma once
 
 #include "jetstream/message/stream_read.h"

@@ -6,8 +6,8 @@
 #include "jetstream/message/stream_wait.h"
 #include "jetstream/object/bucket/name_view.h"
 #include "jetstream/object/write/write_verbs.h"
+#include "jetstream/stream/object/chunk_sweep.h"
 #include "jetstream/stream/object/object_state.h"
-#include "jetstream/stream/object/piece_sweep.h"
 #include "jetstream/stream/object/version_guard.h"
 #include "jetstream/stream/pub_headers.h"
 #include "jetstream/stream/puback.h"
@@ -220,7 +220,7 @@ static void purge_chunks(Stream *stream, ApiCall *call, Slice subject) {
     const Slice nuid = subject_token(subject, 3);
     const uint64_t hash = hash_slice(nuid);
     if (writes_of(stream)->kept[hash % KEPT_SLOTS] != hash && stream_last_of(stream, subject))
-        piece_sweep_release(stream, nuid);
+        chunk_sweep_release(stream, nuid);
     reply_purged(call, 0);
 }
 

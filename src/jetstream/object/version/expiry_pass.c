@@ -6,8 +6,8 @@
 #include "jetstream/object/bucket/list_walk.h"
 #include "jetstream/object/version/object_report.h"
 #include "jetstream/object/write/write_verbs.h"
+#include "jetstream/stream/object/chunk_sweep.h"
 #include "jetstream/stream/object/object_state.h"
-#include "jetstream/stream/object/piece_sweep.h"
 #include "jetstream/stream/object/upload.h"
 
 /* Both are small, so that a pass adds little to the turns and syncs of clients' requests. */
@@ -72,7 +72,7 @@ static void schedule(ExpiryPass *pass, uint64_t wait_ns) {
 
 static void finish(ExpiryPass *pass, uint64_t wait_ns_max) {
     const Stream *stream = pass->state.stream;
-    const uint64_t interval_ns = piece_sweep_interval_ns(stream);
+    const uint64_t interval_ns = chunk_sweep_interval_ns(stream);
     if (pass->deleted)
         LOG_INFO("objects expired by lifecycle rules", "account=%.*s stream=%.*s count=%llu",
                  SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),

@@ -63,7 +63,7 @@ static bool has_all_chunks(const Commit *commit, const SubjectState *stored) {
     const ObjectInfo *info = commit->wanted.info;
     return stored->count + commit->wanted.chunk_count == info->chunks ||
            (commit_is_of_client(commit) &&
-            upload_stored_pieces(commit->stream, stored->subject).bytes >= info->size);
+            upload_stored_chunks(commit->stream, stored->subject).bytes >= info->size);
 }
 
 /* A purge that is in flight removes the last chunk too, and so fails the transaction. */

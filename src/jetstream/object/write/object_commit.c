@@ -16,9 +16,9 @@
 #include "jetstream/object/write/commit_receipt.h"
 #include "jetstream/object/write/object_limits.h"
 #include "jetstream/stream/object/chunk_publish.h"
+#include "jetstream/stream/object/chunk_sweep.h"
 #include "jetstream/stream/object/object_pins.h"
 #include "jetstream/stream/object/open_puts.h"
-#include "jetstream/stream/object/piece_sweep.h"
 #include "jetstream/stream/object/upload.h"
 
 enum { TRIES_MAX = 100 }; /* then OBJECT_CONFLICT */
@@ -84,7 +84,7 @@ static const WriteReceipt *final_receipt(Commit *commit) {
     commit->receipt.replaced = replaces && nuid.len ? hash_checksum(nuid.ptr, nuid.len) : 0;
     /* Only a receipt tells the next leader that these chunks are not an upload in progress. */
     if (!write_id_is_set(commit->receipt.id) && commit->released.len &&
-        piece_sweep_needs_release(commit->stream, commit->released)) {
+        chunk_sweep_needs_release(commit->stream, commit->released)) {
         Rand *rand = &commit->stream->group.home->rand;
         commit->receipt.id.high = rand_u64(rand);
         commit->receipt.id.low = rand_u64(rand);
@@ -109,7 +109,7 @@ static void write_with_receipt(Commit *commit, TxnOps *ops, StepEnd *then) {
 
 static void release_version(const Commit *commit) {
     if (commit->released.len)
-        piece_sweep_release(commit->stream, commit->released);
+        chunk_sweep_release(commit->stream, commit->released);
     if (commit_is_of_client(commit))
         client_write_note_kept(commit->stream, commit_current(commit)->info.nuid);
 }
@@ -198,7 +198,7 @@ static void remove_spare_chunks(const Commit *commit) {
         commit->wanted.info->chunks == commit->wanted.chunk_count)
         return;
     if (object_call_history(commit->call)->may_have_stored)
-        piece_sweep_request(commit->stream);
+        chunk_sweep_request(commit->stream);
     else
         upload_purge(commit->stream, commit_chunk_subject(commit), 0);
 }

@@ -16,5 +16,5 @@ ApiError chunk_publish(Stream *stream, Slice subject, Slice payload) {
 }
 
 uint64_t chunk_publish_in_flight(const Stream *stream, Slice subject) {
-    return upload_flying_pieces(stream, subject).count;
+    return upload_flying_chunks(stream, subject).count;
 }

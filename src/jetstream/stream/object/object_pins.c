@@ -4,8 +4,8 @@
 #include "io/clock.h"
 #include "jetstream/consumer/consumer_subject.h"
 #include "jetstream/message/messages.h"
+#include "jetstream/stream/object/chunk_sweep.h"
 #include "jetstream/stream/object/object_state.h"
-#include "jetstream/stream/object/piece_sweep.h"
 #include "jetstream/stream/object/upload.h"
 
 enum {
@@ -151,7 +151,7 @@ bool object_chunks_are_used(Stream *stream, Slice subject) {
 
 static void release(Stream *stream, Slice subject) {
     if (!stream_last_of(stream, subject) || upload_is_described(stream, subject) ||
-        piece_sweep_saw_shared(stream, subject))
+        chunk_sweep_saw_shared(stream, subject))
         return;
     if (!object_chunks_are_used(stream, subject)) {
         upload_purge(stream, subject, 0);

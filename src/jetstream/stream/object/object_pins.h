@@ -2,7 +2,7 @@
  *
  * A reader pins the chunks that it has yet to read. Pins are only in the leader's memory. Readers
  * renew them every OBJECT_PIN_RENEW_MS, and a new leader waits for that before it removes chunks
- * that it has inherited. What a leader could not remove is left to piece_sweep.h. */
+ * that it has inherited. What a leader could not remove is left to chunk_sweep.h. */
 #pragma once
 
 #include "jetstream/message/stream_read.h"

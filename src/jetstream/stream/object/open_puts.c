@@ -3,8 +3,8 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "io/clock.h"
+#include "jetstream/stream/object/chunk_sweep.h"
 #include "jetstream/stream/object/object_state.h"
-#include "jetstream/stream/object/piece_sweep.h"
 
 #define SILENCE_NS       ((uint64_t)OPEN_PUT_SILENCE_MS * NS_PER_MS)
 #define ROOM_WAIT_NS_MAX (SILENCE_NS + (uint64_t)5 * NS_PER_S)
@@ -36,7 +36,7 @@ static void remove_put(OpenPuts *all, OpenPut *put) {
 
 static bool may_gain_room(const OpenPuts *all, uint64_t since_ns) {
     const OpenPut *put = most_silent(all);
-    return (put && put->heard_ns < since_ns) || piece_sweep_is_pending(all->state.stream);
+    return (put && put->heard_ns < since_ns) || chunk_sweep_is_pending(all->state.stream);
 }
 
 static void arm(OpenPuts *all) {
@@ -64,7 +64,7 @@ static void on_timer(Timer *timer) {
         if (now_ns < put->heard_ns + SILENCE_NS)
             break;
         remove_put(all, put);
-        piece_sweep_request(all->state.stream);
+        chunk_sweep_request(all->state.stream);
     }
     list_init(&ended);
     LIST_FOR_EACH(link, &all->waits) {
@@ -135,7 +135,7 @@ void open_put_end(Stream *stream, Slice nuid) {
 }
 
 bool open_put_is_abandoned(Stream *stream, Slice nuid) {
-    const uint64_t started_ns = piece_sweep_started_ns(stream);
+    const uint64_t started_ns = chunk_sweep_started_ns(stream);
 
     if (!is_of_put(nuid) || find(stream, nuid))
         return false;
@@ -151,7 +151,7 @@ bool open_puts_await_room(Stream *stream, Wait *wait) {
 
     if (!stream->is_started)
         return false;
-    piece_sweep_on_full(stream);
+    chunk_sweep_on_full(stream);
     if (!may_gain_room(all, now_ns))
         return false;
     wait_add(&all->waits, wait);

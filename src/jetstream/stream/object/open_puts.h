@@ -1,7 +1,7 @@
 /* The S3 PUTs that are storing chunks in a bucket, as its leader knows them.
  *
  * The server that takes a PUT gives it a nuid with OPEN_PUT_PREFIX, and sends heartbeats however
- * slow its client is. Without them, the sweep (piece_sweep.h) removes its chunks.
+ * slow its client is. Without them, the sweep (chunk_sweep.h) removes its chunks.
  *
  * The rewrite of a multipart upload counts as a PUT too, as only the leader that makes it knows its
  * nuid. That has the prefix behind the upload's id, and the open upload protects its chunks. */

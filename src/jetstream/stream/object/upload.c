@@ -3,10 +3,10 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "jetstream/stream/batch/stream_batch.h"
+#include "jetstream/stream/object/chunk_sweep.h"
 #include "jetstream/stream/object/object_closing.h"
 #include "jetstream/stream/object/object_pins.h"
 #include "jetstream/stream/object/open_puts.h"
-#include "jetstream/stream/object/piece_sweep.h"
 #include "jetstream/stream/stream_propose.h"
 #include "proto/subject.h"
 
@@ -14,7 +14,7 @@ enum { DESCRIPTIONS_REMEMBERED = 256 };
 
 /* Subjects are known by their hashes. */
 typedef struct Description {
-    uint64_t subject, pieces;
+    uint64_t subject, chunks;
     int64_t time_ns;
 } Description;
 
@@ -74,15 +74,15 @@ void upload_purge(Stream *stream, Slice subject, uint64_t below_seq) {
 
 /* ---- descriptions ---- */
 
-static void remember_description(Stream *stream, const Record *draft, Slice pieces) {
+static void remember_description(Stream *stream, const Record *draft, Slice chunks) {
     RecentWrites *recent = need_recent(stream);
-    const Description description = {hash_slice(draft->subject), hash_slice(pieces),
+    const Description description = {hash_slice(draft->subject), hash_slice(chunks),
                                      draft->time_ns};
     if (recent->descriptions.len < DESCRIPTIONS_REMEMBERED)
         vec_push(&recent->descriptions, description);
     else
         recent->descriptions.at[recent->oldest++ % DESCRIPTIONS_REMEMBERED] = description;
-    object_chunks_keep(stream, pieces);
+    object_chunks_keep(stream, chunks);
 }
 
 /* It had no sequence when it was proposed, so its time finds it. */
@@ -103,35 +103,35 @@ bool upload_is_described(Stream *stream, Slice subject) {
     const RecentWrites *recent = stream->parts->uploads.recent;
     const uint64_t hash = hash_slice(subject);
     for (size_t i = 0; recent && i < recent->descriptions.len; i++)
-        if (recent->descriptions.at[i].pieces == hash &&
+        if (recent->descriptions.at[i].chunks == hash &&
             is_present(stream, &recent->descriptions.at[i]))
             return true;
     return false;
 }
 
-/* ---- pieces ---- */
+/* ---- chunks ---- */
 
-Pieces upload_stored_pieces(Stream *stream, Slice subject) {
+Chunks upload_stored_chunks(Stream *stream, Slice subject) {
     SubjectState state;
     stream_subject_state(stream, subject, &state);
-    Pieces pieces = {.count = state.count};
+    Chunks chunks = {.count = state.count};
     for (uint64_t seq = state.first_seq; seq;) {
         const MsgSlot *slot = msg_index_get(stream->index, seq);
-        pieces.bytes += slot->size & MSG_LEN_MASK;
+        chunks.bytes += slot->size & MSG_LEN_MASK;
         seq = subject_chain_next(stream->index, seq, slot);
     }
-    return pieces;
+    return chunks;
 }
 
-/* The pieces of one subject that are in flight. */
+/* The chunks of one subject that are in flight. */
 typedef struct Flight {
-    Pieces pieces;
+    Chunks chunks;
     uint64_t beyond_limits; /* those that were proposed when the bucket had no room left for them */
 } Flight;
 
-Pieces upload_flying_pieces(const Stream *stream, Slice subject) {
+Chunks upload_flying_chunks(const Stream *stream, Slice subject) {
     const Flight *flight = map64_get(&stream->parts->uploads.flying, hash_slice(subject));
-    return flight ? flight->pieces : (Pieces){0};
+    return flight ? flight->chunks : (Chunks){0};
 }
 
 static void count_flying(Stream *stream, const Record *message, int sign) {
@@ -144,7 +144,7 @@ static void count_flying(Stream *stream, const Record *message, int sign) {
 }
 
 /* The limits decide when an entry is applied, which is too late for a description that a client has
- * sent without waiting for the acks of its pieces. */
+ * sent without waiting for the acks of its chunks. */
 static bool is_flying_beyond_limits(const Stream *stream) {
     const StreamConfig *config = stream->config;
     const Uploads *uploads = &stream->parts->uploads;
@@ -158,7 +158,7 @@ static void note_message(Stream *stream, const Record *message, int sign) {
     if (message->type == RECORD_PUBLISH)
         count_flying(stream, message, sign);
     if (sign > 0 && object_subject_is(message->subject, object_store_bucket(stream), OBJECT_META))
-        piece_sweep_note_description(stream, message->payload);
+        chunk_sweep_note_description(stream, message->payload);
     if (message->type != RECORD_PUBLISH ||
         !object_subject_is(message->subject, object_store_bucket(stream), OBJECT_CHUNK))
         return;
@@ -167,11 +167,11 @@ static void note_message(Stream *stream, const Record *message, int sign) {
     Flight *flight = map64_get(flying, key);
     if (!flight)
         map64_put(flying, key, flight = mem_zalloc(sizeof *flight));
-    flight->pieces.count += (uint64_t)sign;
-    flight->pieces.bytes += (uint64_t)sign * message->payload.len;
+    flight->chunks.count += (uint64_t)sign;
+    flight->chunks.bytes += (uint64_t)sign * message->payload.len;
     flight->beyond_limits +=
         sign > 0 && stream->config->discard == DISCARD_NEW && is_flying_beyond_limits(stream);
-    if (flight->pieces.count == 0)
+    if (flight->chunks.count == 0)
         mem_free(map64_remove(flying, key));
 }
 
@@ -187,35 +187,35 @@ void upload_note_entry(Stream *stream, const Record *record, int sign) {
             note_message(stream, &member, sign);
 }
 
-/* The sizes must be short too: a client that only counts its pieces otherwise is not refused. */
+/* The sizes must be short too: a client that only counts its chunks otherwise is not refused. */
 static uint64_t count_missing(Stream *stream, Slice subject, const ObjectMeta *object) {
     const Flight *flight = map64_get(&stream->parts->uploads.flying, hash_slice(subject));
     const int64_t size_max = stream->config->object_value_size_max;
-    Pieces all = flight ? flight->pieces : (Pieces){0};
+    Chunks all = flight ? flight->chunks : (Chunks){0};
     SubjectState stored;
 
     if (flight && flight->beyond_limits)
         return flight->beyond_limits;
     if (size_max > 0 && object->size > (uint64_t)size_max) /* the last of them will be refused */
-        all = (Pieces){0};
+        all = (Chunks){0};
     stream_subject_state(stream, subject, &stored);
     if (!upload_is_purging(stream, subject)) {
         all.count += stored.count;
         if (all.count < object->chunks)
-            all.bytes += upload_stored_pieces(stream, subject).bytes;
+            all.bytes += upload_stored_chunks(stream, subject).bytes;
     }
     return all.count < object->chunks && all.bytes < object->size ? object->chunks - all.count : 0;
 }
 
-/* A bucket with sources may get the pieces from there. As in nats-server, a client may also send
+/* A bucket with sources may get the chunks from there. As in nats-server, a client may also send
  * them behind the description of a new name, unless the bucket may have removed or refused some. */
-static bool may_get_pieces_later(Stream *stream, Slice name, Slice pieces) {
+static bool may_get_chunks_later(Stream *stream, Slice name, Slice chunks) {
     if (stream->sources)
         return true;
     return stream->state.messages == jumps_distance(&stream->jumps, 0, stream->state.last_seq) &&
            !upload_purges_in_flight(stream) && !stream->failed_writes &&
-           !stream_last_of(stream, name) && !stream_last_of(stream, pieces) &&
-           !upload_flying_pieces(stream, pieces).count;
+           !stream_last_of(stream, name) && !stream_last_of(stream, chunks) &&
+           !upload_flying_chunks(stream, chunks).count;
 }
 
 ApiError upload_check(Stream *stream, const Record *draft) {
@@ -228,7 +228,7 @@ ApiError upload_check(Stream *stream, const Record *draft) {
         return api_error(JSStreamNotFoundErr);
     Buf subject = {0};
     object_subject_write(&subject, object_store_bucket(stream), OBJECT_CHUNK, object.nuid);
-    uint64_t missing = may_get_pieces_later(stream, draft->subject, buf_slice(&subject))
+    uint64_t missing = may_get_chunks_later(stream, draft->subject, buf_slice(&subject))
                            ? 0
                            : count_missing(stream, buf_slice(&subject), &object);
     if (!missing)

@@ -1,6 +1,6 @@
-/* Upload: clients of object stores publish the pieces of an object first ($O.<bucket>.C.<nuid>) and
- * then its description ($O.<bucket>.M.<name>). Pieces may be refused, or go before the description
- * comes: by the sweep (piece_sweep.h), by limits or by a purge. The leader then refuses the
+/* Upload: clients of object stores publish the chunks of an object first ($O.<bucket>.C.<nuid>) and
+ * then its description ($O.<bucket>.M.<name>). Chunks may be refused, or go before the description
+ * comes: by the sweep (chunk_sweep.h), by limits or by a purge. The leader then refuses the
  * description before it proposes it, so no replica ever sees it. */
 #pragma once
 
@@ -10,14 +10,14 @@
 
 /* Embedded in StreamParts. */
 typedef struct Uploads {
-    Map64 flying; /* hash of a subject -> its pieces that are proposed and not applied yet */
+    Map64 flying; /* hash of a subject -> its chunks that are proposed and not applied yet */
     uint64_t flying_messages, flying_bytes; /* of all subjects, as the limits count them */
     struct RecentWrites *recent;            /* NULL until the first description or purge */
 } Uploads;
 
-typedef struct Pieces {
+typedef struct Chunks {
     uint64_t count, bytes;
-} Pieces;
+} Chunks;
 
 static inline bool stream_is_object_store(const Stream *stream) {
     return bucket_is_object_stream(stream_name(stream));
@@ -27,19 +27,19 @@ static inline Slice object_store_bucket(const Stream *stream) {
 }
 
 /* The stored messages of a subject. It visits each of them. */
-Pieces upload_stored_pieces(Stream *stream, Slice subject);
+Chunks upload_stored_chunks(Stream *stream, Slice subject);
 
 /* Those that are proposed and not applied yet. */
-Pieces upload_flying_pieces(const Stream *stream, Slice subject);
+Chunks upload_flying_chunks(const Stream *stream, Slice subject);
 
 /* An entry of an object store was proposed (sign 1), or was applied or refused (sign -1). */
 void upload_note_entry(Stream *stream, const Record *record, int sign);
-/* Fails for a description that names more pieces, and more bytes, than the object store will have
+/* Fails for a description that names more chunks, and more bytes, than the object store will have
  * when the description is applied, and for any while the store is closed (object_closing.h). */
 ApiError upload_check(Stream *stream, const Record *draft);
-/* Whether a description that a client has published lately names the pieces on subject, and is
+/* Whether a description that a client has published lately names the chunks on subject, and is
  * still there or on its way. A client renames an object by publishing a second description of its
- * pieces, and only then removes the first. */
+ * chunks, and only then removes the first. */
 bool upload_is_described(Stream *stream, Slice subject);
 
 /* Proposes a purge of subject; with below_seq, of the messages below it. It does nothing where

@@ -14,28 +14,28 @@
 
 enum { STEPS = 120 }; /* the log has stored everything by then */
 
-enum { PIECE_BYTES = 128 * 1024, UPLOADS_MAX = 8 };
+enum { CHUNK_BYTES = 128 * 1024, UPLOADS_MAX = 8 };
 
 static bool must_wait(const char *subject) {
     return bus_is_stream_congested(bus_account(world.all[0]->bus, 0), slice_of_text(subject));
 }
 
-/* The disk stands still, and each client sends pieces until it has to wait. Only so many workers
- * get turns; the first has the clients. Returns the bytes of the pieces. */
+/* The disk stands still, and each client sends chunks until it has to wait. Only so many workers
+ * get turns; the first has the clients. Returns the bytes of the chunks. */
 static uint64_t upload_until_paused(unsigned uploads, unsigned workers) {
-    static char piece[PIECE_BYTES + 1];
+    static char chunk[CHUNK_BYTES + 1];
     static unsigned number;
     uint64_t bytes = 0, before;
-    memset(piece, 'x', PIECE_BYTES);
+    memset(chunk, 'x', CHUNK_BYTES);
     do {
         before = bytes;
         for (unsigned i = 0; i < uploads; i++) {
             const char subject[] = {'O', (char)('0' + i), '\0'};
             if (must_wait(subject))
                 continue;
-            piece[snprintf(piece, 16, "%u", number++)] = ' ';
-            world_tell(subject, "", piece);
-            bytes += PIECE_BYTES;
+            chunk[snprintf(chunk, 16, "%u", number++)] = ' ';
+            world_tell(subject, "", chunk);
+            bytes += CHUNK_BYTES;
         }
         for (unsigned i = 0; i < 2 * WORLD_WORKERS; i++)
             worker_turn(world.all[i % workers], false);
@@ -60,7 +60,7 @@ static void a_small_put_waits_behind_little_of_the_uploads(void **state) {
         assert_false(must_wait("s.small"));
         world_succeed("s.small", "x");
         world_step(STEPS);
-        assert_in_range(upload_until_paused(uploads, WORLD_WORKERS), 1, uploads * PIECE_BYTES);
+        assert_in_range(upload_until_paused(uploads, WORLD_WORKERS), 1, uploads * CHUNK_BYTES);
         world_step(STEPS);
         world.mono_ns += (uint64_t)DISK_SHARED_MS * NS_PER_MS;
     }
@@ -71,7 +71,7 @@ static void uploads_send_little_to_a_worker_that_was_congested(void **state) {
     (void)upload_until_paused(UPLOADS_MAX, WORLD_WORKERS);
     world_succeed("s.small", "x");
     world_step(STEPS);
-    assert_in_range(upload_until_paused(UPLOADS_MAX, 1), 1, UPLOADS_MAX * PIECE_BYTES);
+    assert_in_range(upload_until_paused(UPLOADS_MAX, 1), 1, UPLOADS_MAX * CHUNK_BYTES);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)

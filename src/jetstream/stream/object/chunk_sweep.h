@@ -1,4 +1,4 @@
-/* PieceSweep: removes the pieces of object uploads that broke off (upload.h). Pieces that no
+/* ChunkSweep: removes the chunks of object uploads that broke off (upload.h). Chunks that no
  * description names go when the newest of them is upload_timeout old, unless they are in use
  * (object_pins.h) or belong to an open multipart upload. It also removes the descriptions that
  * deletes through S3 have left, after an hour, unless the bucket has a mirror.
@@ -9,7 +9,7 @@
  * In a versioned bucket nothing else removes chunks, as versions can share them.
  *
  * A sweep walks the messages a slice a turn. It reads all descriptions, from the disk too, before
- * it looks at pieces. It removes nothing when a description cannot be read, and spares pieces that
+ * it looks at chunks. It removes nothing when a description cannot be read, and spares chunks that
  * an entry in flight adds to or names. */
 #pragma once
 
@@ -17,12 +17,12 @@
 #include "jetstream/message/stream_read.h"
 
 /* What the last sweep found that nobody names, young or old. */
-typedef struct UnnamedPieces {
+typedef struct UnnamedChunks {
     uint64_t uploads, messages, bytes;
-} UnnamedPieces;
+} UnnamedChunks;
 
 /* Embedded in StreamParts. */
-typedef struct PieceSweep {
+typedef struct ChunkSweep {
     struct Sweep *sweep; /* NULL: none under way */
     Timer timer;
     uint64_t swept_seq; /* the stream's last one then; 0: the next sweep has work anyway */
@@ -30,38 +30,38 @@ typedef struct PieceSweep {
     uint64_t started_ns, rested_ns;
     bool is_requested;
     bool awaits_upload_end; /* a sweep has spared garbage because its multipart upload is open */
-    UnnamedPieces unnamed;
+    UnnamedChunks unnamed;
     uint64_t took_ns; /* the last sweep */
     Map64 released;   /* for the next sweep, as Sweep.released */
     Map64 shared;     /* hashes of the nuids that several descriptions named at a sweep */
-} PieceSweep;
+} ChunkSweep;
 
-void piece_sweep_init(Stream *stream);
+void chunk_sweep_init(Stream *stream);
 /* A started stream: of an object store it is looked at from then on. */
-void piece_sweep_start(Stream *stream);
-void piece_sweep_done(Stream *stream);
-uint64_t piece_sweep_started_ns(const Stream *stream);
+void chunk_sweep_start(Stream *stream);
+void chunk_sweep_done(Stream *stream);
+uint64_t chunk_sweep_started_ns(const Stream *stream);
 /* Another sweep begins soon. Such sweeps take a quarter of the time at most. */
-void piece_sweep_request(Stream *stream);
+void chunk_sweep_request(Stream *stream);
 /* A sweep begins within a minute, and removes the chunks of nuid unless a description names them.
  */
-void piece_sweep_release(Stream *stream, Slice nuid);
+void chunk_sweep_release(Stream *stream, Slice nuid);
 /* A sweep that knows of no release would take the chunks of nuid for an upload in progress. */
-bool piece_sweep_needs_release(Stream *stream, Slice nuid);
+bool chunk_sweep_needs_release(Stream *stream, Slice nuid);
 /* A write lacks room: requests a sweep, unless one is under way or has just ended. */
-void piece_sweep_on_full(Stream *stream);
+void chunk_sweep_on_full(Stream *stream);
 /* A multipart upload has been removed: requests a sweep if one has spared garbage for an upload. */
-void piece_sweep_on_upload_end(Stream *stream);
+void chunk_sweep_on_upload_end(Stream *stream);
 /* One is requested or under way. */
-bool piece_sweep_is_pending(const Stream *stream);
+bool chunk_sweep_is_pending(const Stream *stream);
 /* A description has been proposed. */
-void piece_sweep_note_description(Stream *stream, Slice json);
+void chunk_sweep_note_description(Stream *stream, Slice json);
 /* upload_timeout. */
-int64_t piece_sweep_timeout_ns(const Stream *stream);
+int64_t chunk_sweep_timeout_ns(const Stream *stream);
 /* A twelfth of it. */
-uint64_t piece_sweep_interval_ns(const Stream *stream);
-/* A sweep has found several descriptions of the pieces on subject, as a rename that broke off
+uint64_t chunk_sweep_interval_ns(const Stream *stream);
+/* A sweep has found several descriptions of the chunks on subject, as a rename that broke off
  * leaves them. Then only a sweep can tell when the last one has gone. */
-bool piece_sweep_saw_shared(const Stream *stream, Slice subject);
+bool chunk_sweep_saw_shared(const Stream *stream, Slice subject);
 /* A member of stream info, a comma in front, when there are any. */
-void piece_sweep_info_write(Buf *out, const Stream *stream);
+void chunk_sweep_info_write(Buf *out, const Stream *stream);

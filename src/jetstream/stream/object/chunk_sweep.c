@@ -1,4 +1,4 @@
-#include "jetstream/stream/object/piece_sweep.h"
+#include "jetstream/stream/object/chunk_sweep.h"
 
 #include "base/hash.h"
 #include "base/log.h"
@@ -38,30 +38,30 @@ struct Sweep {
     Wait wait;
     bool is_waiting;
     uint64_t began_ns;
-    Buf names, pieces;             /* the filters */
-    uint64_t names_at, pieces_at;  /* where the two walks go on */
-    uint64_t last_seq;             /* the walk for pieces ends there */
+    Buf names, chunks;             /* the filters */
+    uint64_t names_at, chunks_at;  /* where the two walks go on */
+    uint64_t last_seq;             /* the walk for chunks ends there */
     uint64_t seqs[LOOKS_PER_TURN]; /* descriptions that are listed, and from at on not read */
     size_t len, at;
     Map64 named;    /* hash of a nuid -> the sequence of its description */
     Map64 released; /* hash_checksum of a nuid -> the sequence at which S3 deleted or replaced it */
     uint64_t receipts_at, receipts_end; /* those that are not in released yet */
-    Map64 shared;                       /* for PieceSweep */
+    Map64 shared;                       /* for ChunkSweep */
     Map64 coming; /* hashes of the nuids in descriptions that were proposed during the sweep */
     uint64_t awaited_index; /* entries up to it may name other nuids; 0: it is not known yet */
     bool has_markers;
-    UnnamedPieces young, old;
+    UnnamedChunks young, old;
 };
 
-int64_t piece_sweep_timeout_ns(const Stream *stream) {
+int64_t chunk_sweep_timeout_ns(const Stream *stream) {
     int64_t timeout_ns = stream->js->options->upload_timeout_ns;
     return timeout_ns > 0 ? timeout_ns : (int64_t)12 * 3600 * NS_PER_S;
 }
 
 /* From one sweep to the next, if the stream changed; longer, where one takes more than a hundredth
  * of that. */
-uint64_t piece_sweep_interval_ns(const Stream *stream) {
-    return (uint64_t)piece_sweep_timeout_ns(stream) / 12;
+uint64_t chunk_sweep_interval_ns(const Stream *stream) {
+    return (uint64_t)chunk_sweep_timeout_ns(stream) / 12;
 }
 
 /* Puts the last message of each matching subject among the next ones into out_seqs. */
@@ -74,7 +74,7 @@ static size_t walk_on(Stream *stream, Filters filters, uint64_t *at, uint64_t *o
 }
 
 static void sweep_free(Stream *stream) {
-    struct Sweep *sweep = stream->parts->piece_sweep.sweep;
+    struct Sweep *sweep = stream->parts->chunk_sweep.sweep;
     if (!sweep)
         return;
     if (sweep->is_waiting)
@@ -86,20 +86,20 @@ static void sweep_free(Stream *stream) {
     map64_done(&sweep->released);
     map64_done(&sweep->shared);
     buf_done(&sweep->names);
-    buf_done(&sweep->pieces);
+    buf_done(&sweep->chunks);
     mem_free(sweep);
-    stream->parts->piece_sweep.sweep = NULL;
+    stream->parts->chunk_sweep.sweep = NULL;
 }
 
 /* It does nothing during a sweep. */
 static void begin_by(Stream *stream, uint64_t due_ns) {
-    PieceSweep *state = &stream->parts->piece_sweep;
+    ChunkSweep *state = &stream->parts->chunk_sweep;
     if (timer_is_set(&state->timer) && due_ns < state->timer.due_ns)
         timer_set(stream->group.home, &state->timer, due_ns);
 }
 
 static void schedule_releases(Stream *stream) {
-    const PieceSweep *state = &stream->parts->piece_sweep;
+    const ChunkSweep *state = &stream->parts->chunk_sweep;
     const uint64_t max_ns = (uint64_t)RELEASE_WAIT_S_MAX * NS_PER_S;
     const uint64_t wait_ns = state->took_ns * RELEASE_FACTOR + (uint64_t)REST_MS * NS_PER_MS;
     const uint64_t due_ns = clock_mono_ns() + (wait_ns < max_ns ? wait_ns : max_ns);
@@ -107,17 +107,17 @@ static void schedule_releases(Stream *stream) {
 }
 
 static void end(Stream *stream) {
-    PieceSweep *state = &stream->parts->piece_sweep;
+    ChunkSweep *state = &stream->parts->chunk_sweep;
     uint64_t now_ns = clock_mono_ns(), took_ns = now_ns - state->sweep->began_ns;
     sweep_free(stream);
     timer_set(stream->group.home, &state->timer,
-              now_ns + (took_ns * TIME_SHARE > piece_sweep_interval_ns(stream)
+              now_ns + (took_ns * TIME_SHARE > chunk_sweep_interval_ns(stream)
                             ? took_ns * TIME_SHARE
-                            : piece_sweep_interval_ns(stream)));
+                            : chunk_sweep_interval_ns(stream)));
     state->rested_ns = now_ns + took_ns * REST_FACTOR + (uint64_t)REST_MS * NS_PER_MS;
     state->took_ns = took_ns;
     if (state->is_requested)
-        piece_sweep_request(stream);
+        chunk_sweep_request(stream);
     if (state->released.len)
         schedule_releases(stream);
 }
@@ -144,7 +144,7 @@ static const JsonSchema marker_schema = JSON_SCHEMA("ObjectInfo", marker_rows);
  * that is away learns of the delete only by the marker. One that is a version stays. */
 static void sweep_marker(struct Sweep *sweep, const StoredMsg *msg, Slice nuid) {
     Stream *stream = sweep->stream;
-    const int64_t timeout_ns = piece_sweep_timeout_ns(stream);
+    const int64_t timeout_ns = chunk_sweep_timeout_ns(stream);
     Marker marker = {0};
     if (json_read(msg->payload, &marker_schema, JSON_LOOSE, stream->group.home->turn, &marker,
                   NULL) != OK ||
@@ -224,8 +224,8 @@ static void on_fetched(Wait *wait, WaitEnd end) {
     worker_run_next_turn(sweep->stream->group.home, &sweep->task);
 }
 
-void piece_sweep_note_description(Stream *stream, Slice json) {
-    struct Sweep *sweep = stream->parts->piece_sweep.sweep;
+void chunk_sweep_note_description(Stream *stream, Slice json) {
+    struct Sweep *sweep = stream->parts->chunk_sweep.sweep;
     ObjectMeta object;
     if (!sweep)
         return;
@@ -268,44 +268,44 @@ static bool is_nuid(Slice name) {
     return dot == name.len || dot == MULTIPART_ID_LEN;
 }
 
-static void count_upload(Stream *stream, Slice subject, UnnamedPieces *counts) {
-    Pieces pieces = upload_stored_pieces(stream, subject);
+static void count_upload(Stream *stream, Slice subject, UnnamedChunks *counts) {
+    Chunks chunks = upload_stored_chunks(stream, subject);
     counts->uploads++;
-    counts->messages += pieces.count;
-    counts->bytes += pieces.bytes;
+    counts->messages += chunks.count;
+    counts->bytes += chunks.bytes;
 }
 
-/* last_seq: of its pieces. Later ones than the release belong to a copy that has the same nuid. */
+/* last_seq: of its chunks. Later ones than the release belong to a copy that has the same nuid. */
 static bool is_released(const struct Sweep *sweep, Slice nuid, uint64_t last_seq) {
     return last_seq <= (uintptr_t)map64_get(&sweep->released, hash_checksum(nuid.ptr, nuid.len));
 }
 
-/* All names are known. False: old pieces must wait, as what is in flight may name them. */
-static bool sweep_pieces(struct Sweep *sweep) {
+/* All names are known. False: old chunks must wait, as what is in flight may name them. */
+static bool sweep_chunks(struct Sweep *sweep) {
     Stream *stream = sweep->stream;
     const bool may_purge = knows_coming_names(sweep);
     uint64_t seqs[LOOKS_PER_TURN];
-    const Slice pattern = buf_slice(&sweep->pieces);
-    size_t len = walk_on(stream, (Filters){&pattern, 1}, &sweep->pieces_at, seqs);
+    const Slice pattern = buf_slice(&sweep->chunks);
+    size_t len = walk_on(stream, (Filters){&pattern, 1}, &sweep->chunks_at, seqs);
     for (size_t i = 0; i < len && seqs[i] <= sweep->last_seq; i++) {
         Slice subject;
         if (!msg_index_get(stream->index, seqs[i]) ||
             stream_subject_of(stream, seqs[i], &subject) != OK ||
-            !is_nuid(slice_from_at(subject, sweep->pieces.len - 1)) ||
-            map64_get(&sweep->named, hash_slice(slice_from_at(subject, sweep->pieces.len - 1))))
+            !is_nuid(slice_from_at(subject, sweep->chunks.len - 1)) ||
+            map64_get(&sweep->named, hash_slice(slice_from_at(subject, sweep->chunks.len - 1))))
             continue;
         subject = arena_copy(stream->group.home->turn, subject);
-        const Slice nuid = slice_from_at(subject, sweep->pieces.len - 1);
+        const Slice nuid = slice_from_at(subject, sweep->chunks.len - 1);
         const bool is_garbage =
             is_released(sweep, nuid, seqs[i]) || open_put_is_abandoned(stream, nuid);
         const bool has_upload = is_of_multipart_upload(stream, nuid);
-        stream->parts->piece_sweep.awaits_upload_end |= is_garbage && has_upload;
-        if (!(is_garbage || is_older(stream, seqs[i], piece_sweep_timeout_ns(stream))) ||
+        stream->parts->chunk_sweep.awaits_upload_end |= is_garbage && has_upload;
+        if (!(is_garbage || is_older(stream, seqs[i], chunk_sweep_timeout_ns(stream))) ||
             has_upload || map64_get(&sweep->coming, hash_slice(nuid)) ||
             chunk_publish_in_flight(stream, subject)) {
             count_upload(stream, subject, &sweep->young);
         } else if (!may_purge) {
-            sweep->pieces_at = seqs[i];
+            sweep->chunks_at = seqs[i];
             return false;
         } else if (object_chunks_are_used(stream, subject)) {
             count_upload(stream, subject, &sweep->young);
@@ -321,12 +321,12 @@ static bool sweep_pieces(struct Sweep *sweep) {
 
 static void finish(struct Sweep *sweep) {
     Stream *stream = sweep->stream;
-    const UnnamedPieces *old = &sweep->old;
-    stream->parts->piece_sweep.unnamed = sweep->young;
+    const UnnamedChunks *old = &sweep->old;
+    stream->parts->chunk_sweep.unnamed = sweep->young;
     /* The log may have refused a purge, so the next sweep looks again. */
-    stream->parts->piece_sweep.swept_seq = old->uploads || sweep->has_markers ? 0 : sweep->last_seq;
-    map64_done(&stream->parts->piece_sweep.shared);
-    stream->parts->piece_sweep.shared = sweep->shared;
+    stream->parts->chunk_sweep.swept_seq = old->uploads || sweep->has_markers ? 0 : sweep->last_seq;
+    map64_done(&stream->parts->chunk_sweep.shared);
+    stream->parts->chunk_sweep.shared = sweep->shared;
     sweep->shared = (Map64){0};
     if (old->uploads)
         LOG_INFO(stream_is_versioned(stream)
@@ -371,9 +371,9 @@ static void run_some(Task *task) {
         if (stream_is_versioned(stream))
             report_unreadable(stream, sweep->seqs[sweep->at]);
         end(stream);
-    } else if (sweep->pieces_at > sweep->last_seq) {
+    } else if (sweep->chunks_at > sweep->last_seq) {
         finish(sweep);
-    } else if (knows_all_names(sweep) && !sweep_pieces(sweep)) {
+    } else if (knows_all_names(sweep) && !sweep_chunks(sweep)) {
         retry_later(sweep);
     } else {
         worker_run_next_turn(stream->group.home, task);
@@ -396,32 +396,32 @@ static bool is_swept(const Stream *stream) {
 static void begin(Stream *stream) {
     struct Sweep *sweep = mem_zalloc(sizeof *sweep);
     Slice bucket = object_store_bucket(stream);
-    stream->parts->piece_sweep.sweep = sweep;
+    stream->parts->chunk_sweep.sweep = sweep;
     sweep->stream = stream;
     sweep->began_ns = clock_mono_ns();
-    sweep->names_at = sweep->pieces_at = 1;
+    sweep->names_at = sweep->chunks_at = 1;
     sweep->last_seq = stream->state.last_seq;
     sweep->receipts_at = write_receipts_first(stream);
     sweep->receipts_end = write_receipts_end(stream);
-    sweep->released = stream->parts->piece_sweep.released;
-    stream->parts->piece_sweep.released = (Map64){0};
+    sweep->released = stream->parts->chunk_sweep.released;
+    stream->parts->chunk_sweep.released = (Map64){0};
     sweep->wait.done = on_fetched;
     await_entries(sweep);
     task_init(&sweep->task, run_some);
     timer_init(&sweep->timer, on_retry);
     object_subject_write(&sweep->names, bucket, OBJECT_META, LIT(">"));
-    object_subject_write(&sweep->pieces, bucket, OBJECT_CHUNK, LIT(">"));
+    object_subject_write(&sweep->chunks, bucket, OBJECT_CHUNK, LIT(">"));
     worker_run_next_turn(stream->group.home, &sweep->task);
 }
 
 static bool has_news(const Stream *stream) {
-    const PieceSweep *state = &stream->parts->piece_sweep;
+    const ChunkSweep *state = &stream->parts->chunk_sweep;
     return state->swept_seq != stream->state.last_seq || state->unnamed.uploads;
 }
 
 static void on_timer(Timer *timer) {
-    PieceSweep *state = CONTAINER_OF(timer, PieceSweep, timer);
-    StreamParts *parts = CONTAINER_OF(state, StreamParts, piece_sweep);
+    ChunkSweep *state = CONTAINER_OF(timer, ChunkSweep, timer);
+    StreamParts *parts = CONTAINER_OF(state, StreamParts, chunk_sweep);
     Stream *stream = parts->stream;
     const bool is_needed = state->is_requested || state->released.len || has_news(stream);
     state->is_requested = false;
@@ -430,21 +430,21 @@ static void on_timer(Timer *timer) {
     if (is_needed && is_swept(stream))
         begin(stream);
     else
-        timer_set(stream->group.home, timer, clock_mono_ns() + piece_sweep_interval_ns(stream));
+        timer_set(stream->group.home, timer, clock_mono_ns() + chunk_sweep_interval_ns(stream));
 }
 
-void piece_sweep_init(Stream *stream) {
-    timer_init(&stream->parts->piece_sweep.timer, on_timer);
+void chunk_sweep_init(Stream *stream) {
+    timer_init(&stream->parts->chunk_sweep.timer, on_timer);
 }
 
-void piece_sweep_start(Stream *stream) {
-    PieceSweep *state = &stream->parts->piece_sweep;
+void chunk_sweep_start(Stream *stream) {
+    ChunkSweep *state = &stream->parts->chunk_sweep;
     if (!stream_is_object_store(stream))
         return;
     state->started_ns = state->rested_ns = clock_mono_ns();
     state->is_requested = false;
     timer_set(stream->group.home, &state->timer,
-              state->started_ns + piece_sweep_interval_ns(stream));
+              state->started_ns + chunk_sweep_interval_ns(stream));
     if (stream->state.messages == 0)
         return;
     /* After a long stop the first write drops all receipts, before the sweep has begun. */
@@ -452,21 +452,21 @@ void piece_sweep_start(Stream *stream) {
          at < end_at; at++)
         read_receipt(stream, at, &state->released);
     state->rested_ns += (uint64_t)(OBJECT_PIN_NEW_LEADER_MS + REST_MS) * NS_PER_MS;
-    piece_sweep_request(stream);
+    chunk_sweep_request(stream);
 }
 
-uint64_t piece_sweep_started_ns(const Stream *stream) {
-    return stream->parts->piece_sweep.started_ns;
+uint64_t chunk_sweep_started_ns(const Stream *stream) {
+    return stream->parts->chunk_sweep.started_ns;
 }
 
-void piece_sweep_request(Stream *stream) {
-    PieceSweep *state = &stream->parts->piece_sweep;
+void chunk_sweep_request(Stream *stream) {
+    ChunkSweep *state = &stream->parts->chunk_sweep;
     state->is_requested = true;
     begin_by(stream, state->rested_ns);
 }
 
-void piece_sweep_release(Stream *stream, Slice nuid) {
-    PieceSweep *state = &stream->parts->piece_sweep;
+void chunk_sweep_release(Stream *stream, Slice nuid) {
+    ChunkSweep *state = &stream->parts->chunk_sweep;
     if (!stream->is_started)
         return;
     /* A client that gives up a put may still have chunks in flight. */
@@ -476,50 +476,50 @@ void piece_sweep_release(Stream *stream, Slice nuid) {
     schedule_releases(stream);
 }
 
-bool piece_sweep_needs_release(Stream *stream, Slice nuid) {
+bool chunk_sweep_needs_release(Stream *stream, Slice nuid) {
     Buf subject = {0};
     if (slice_starts_with(nuid, LIT(OPEN_PUT_PREFIX)))
         return false;
     object_subject_write(&subject, object_store_bucket(stream), OBJECT_CHUNK, nuid);
     const uint64_t seq = stream_last_of(stream, buf_slice(&subject));
     buf_done(&subject);
-    return seq && !is_older(stream, seq, piece_sweep_timeout_ns(stream));
+    return seq && !is_older(stream, seq, chunk_sweep_timeout_ns(stream));
 }
 
-void piece_sweep_on_full(Stream *stream) {
-    const PieceSweep *state = &stream->parts->piece_sweep;
+void chunk_sweep_on_full(Stream *stream) {
+    const ChunkSweep *state = &stream->parts->chunk_sweep;
     if (state->released.len ||
         (has_news(stream) && !state->sweep && clock_mono_ns() >= state->rested_ns))
-        piece_sweep_request(stream);
+        chunk_sweep_request(stream);
 }
 
-void piece_sweep_on_upload_end(Stream *stream) {
-    PieceSweep *state = &stream->parts->piece_sweep;
+void chunk_sweep_on_upload_end(Stream *stream) {
+    ChunkSweep *state = &stream->parts->chunk_sweep;
     if (state->awaits_upload_end)
-        piece_sweep_request(stream);
+        chunk_sweep_request(stream);
     state->awaits_upload_end = false;
 }
 
-bool piece_sweep_is_pending(const Stream *stream) {
-    return stream->parts->piece_sweep.is_requested || stream->parts->piece_sweep.sweep;
+bool chunk_sweep_is_pending(const Stream *stream) {
+    return stream->parts->chunk_sweep.is_requested || stream->parts->chunk_sweep.sweep;
 }
 
-void piece_sweep_done(Stream *stream) {
-    timer_cancel(stream->group.home, &stream->parts->piece_sweep.timer);
-    map64_done(&stream->parts->piece_sweep.shared);
-    map64_done(&stream->parts->piece_sweep.released);
+void chunk_sweep_done(Stream *stream) {
+    timer_cancel(stream->group.home, &stream->parts->chunk_sweep.timer);
+    map64_done(&stream->parts->chunk_sweep.shared);
+    map64_done(&stream->parts->chunk_sweep.released);
     sweep_free(stream);
 }
 
-bool piece_sweep_saw_shared(const Stream *stream, Slice subject) {
+bool chunk_sweep_saw_shared(const Stream *stream, Slice subject) {
     const size_t prefix_len =
         sizeof OBJECT_SUBJECT_PREFIX ".C." - 1 + object_store_bucket(stream).len;
-    return map64_get(&stream->parts->piece_sweep.shared,
+    return map64_get(&stream->parts->chunk_sweep.shared,
                      hash_slice(slice_from_at(subject, prefix_len))) != NULL;
 }
 
-void piece_sweep_info_write(Buf *out, const Stream *stream) {
-    const UnnamedPieces *unnamed = &stream->parts->piece_sweep.unnamed;
+void chunk_sweep_info_write(Buf *out, const Stream *stream) {
+    const UnnamedChunks *unnamed = &stream->parts->chunk_sweep.unnamed;
     if (unnamed->uploads)
         buf_printf(out,
                    ",\"hw_unnamed_pieces\":{\"uploads\":%llu,\"messages\":%llu,\"bytes\":%llu}",

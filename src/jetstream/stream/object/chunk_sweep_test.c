@@ -1,4 +1,4 @@
-#include "jetstream/stream/object/piece_sweep.h"
+#include "jetstream/stream/object/chunk_sweep.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -40,7 +40,7 @@ static void end_sweep(Stream *stream) {
     do
         world_flush(stream);
     while (world_run_ready());
-    assert_null(stream->parts->piece_sweep.sweep);
+    assert_null(stream->parts->chunk_sweep.sweep);
 }
 
 static void sweep(Stream *stream) {
@@ -48,7 +48,7 @@ static void sweep(Stream *stream) {
     end_sweep(stream);
 }
 
-static void pieces_that_nobody_names_go_after_hours(void **state) {
+static void chunks_that_nobody_names_go_after_hours(void **state) {
     (void)state;
     Stream *stream = world_stream(OBJECTS "}");
     put(stream, "$O.b.C.named", "x");
@@ -59,8 +59,8 @@ static void pieces_that_nobody_names_go_after_hours(void **state) {
     put(stream, "$O.b.M.link", "{\"name\":\"l\",\"options\":{\"link\":{\"bucket\":\"b\"}}}");
     sweep(stream);
     assert_int_equal(count(stream, "$O.b.C.broken"), 2);
-    assert_int_equal(stream->parts->piece_sweep.unnamed.uploads, 1);
-    assert_int_equal(stream->parts->piece_sweep.unnamed.messages, 2);
+    assert_int_equal(stream->parts->chunk_sweep.unnamed.uploads, 1);
+    assert_int_equal(stream->parts->chunk_sweep.unnamed.messages, 2);
     world.wall_ns += 9 * hour_ns;
     put(stream, "$O.b.C.late", "x"); /* is named much later */
     sweep(stream);
@@ -74,7 +74,7 @@ static void pieces_that_nobody_names_go_after_hours(void **state) {
     sweep(stream);
     assert_int_equal(count(stream, "$O.b.C.late"), 1);
     assert_int_equal(count(stream, "$O.b.C.named"), 2);
-    assert_int_equal(stream->parts->piece_sweep.unnamed.uploads, 0);
+    assert_int_equal(stream->parts->chunk_sweep.unnamed.uploads, 0);
     stream_free(stream);
 }
 
@@ -135,7 +135,7 @@ static void an_upload_that_goes_on_after_the_sweep_is_refused(void **state) {
 static void descriptions_of_whole_objects_are_taken(void **state) {
     (void)state;
     static const char *const taken[] = {
-        OF_TWO, /* one piece is stored, the other in flight */
+        OF_TWO, /* one chunk is stored, the other in flight */
         "{\"nuid\":\"slow\",\"chunks\":3,\"size\":2}",
         "{\"nuid\":\"slow\",\"chunks\":2,\"size\":9}",
         "{\"nuid\":\"gone\",\"chunks\":2,\"size\":2,\"deleted\":true}",
@@ -198,15 +198,15 @@ static void a_bucket_that_is_never_idle_is_swept(void **state) {
         if (is_named_early)
             fire_timer();
         world_publish(stream, "$O.b.C.slow", NULL, LIT("y"), "");
-        for (unsigned round = 0; round < 9 && stream->parts->piece_sweep.sweep; round++) {
+        for (unsigned round = 0; round < 9 && stream->parts->chunk_sweep.sweep; round++) {
             while (world_run_ready())
                 continue;
             world_flush(stream);
             world_publish(stream, "$O.b.C.busy", NULL, LIT("z"), "");
-            if (stream->parts->piece_sweep.sweep)
+            if (stream->parts->chunk_sweep.sweep)
                 fire_timer();
         }
-        assert_null(stream->parts->piece_sweep.sweep);
+        assert_null(stream->parts->chunk_sweep.sweep);
         world_flush(stream);
         assert_int_equal(count(stream, "$O.b.C.broken"), 0);
         assert_int_equal(count(stream, "$O.b.C.slow"), 2);
@@ -233,7 +233,7 @@ static void pass_seconds(Stream *stream, int64_t seconds) {
     }
 }
 
-static void released_pieces_go_with_their_last_pin(void **state) {
+static void released_chunks_go_with_their_last_pin(void **state) {
     (void)state;
     Stream *stream = world_stream(OBJECTS "}");
     put(stream, "$O.b.C.free", "x");
@@ -261,7 +261,7 @@ static void released_pieces_go_with_their_last_pin(void **state) {
 
 #define OF_ONE "{\"nuid\":\"n\",\"chunks\":1,\"size\":1}"
 
-static void pieces_stay_for_the_description_of_a_rename(void **state) {
+static void chunks_stay_for_the_description_of_a_rename(void **state) {
     (void)state;
     Stream *stream = world_stream(OBJECTS "}");
     put(stream, "$O.b.C.n", "x");
@@ -300,7 +300,7 @@ static void a_sweep_finds_what_an_old_rename_has_left(void **state) {
     stream_free(stream);
 }
 
-static void pinned_pieces_and_open_uploads_outlast_the_sweep(void **state) {
+static void pinned_chunks_and_open_uploads_outlast_the_sweep(void **state) {
     (void)state;
 #define ID "0123456789abcdef0123456789abcdef"
     Stream *stream = world_stream("{\"name\":\"OBJ_b\",\"subjects\":[\"$O.b.>\",\"$HW.U.>\"]}");
@@ -351,17 +351,17 @@ static void delete_markers_of_s3_go_after_an_hour(void **state) {
 int main(void) {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, script_setup, script_teardown)
     const struct CMUnitTest tests[] = {
-        TEST(pieces_that_nobody_names_go_after_hours),
+        TEST(chunks_that_nobody_names_go_after_hours),
         TEST(nothing_goes_where_a_name_cannot_be_read),
         TEST(the_next_sweep_repeats_a_purge_that_the_log_refused),
         TEST(an_upload_that_goes_on_after_the_sweep_is_refused),
         TEST(descriptions_of_whole_objects_are_taken),
         TEST(many_uploads_are_swept_in_slices),
         TEST(a_bucket_that_is_never_idle_is_swept),
-        TEST(released_pieces_go_with_their_last_pin),
-        TEST(pieces_stay_for_the_description_of_a_rename),
+        TEST(released_chunks_go_with_their_last_pin),
+        TEST(chunks_stay_for_the_description_of_a_rename),
         TEST(a_sweep_finds_what_an_old_rename_has_left),
-        TEST(pinned_pieces_and_open_uploads_outlast_the_sweep),
+        TEST(pinned_chunks_and_open_uploads_outlast_the_sweep),
         TEST(delete_markers_of_s3_go_after_an_hour),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
