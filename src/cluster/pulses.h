@@ -1,6 +1,6 @@
 /* Pulses: which other servers can be reached. The main workers send each other a pulse every 200 ms
  * on their control links; a server is away when that link is down, or silent for a second. One
- * pulse stands in for the heartbeats of all quiet groups (journal/raft/replica_quiet.h).
+ * pulse stands in for the heartbeats of all quiescent groups (journal/raft/replica_quiescence.h).
  *
  * One Pulses for all workers of a server. */
 #pragma once

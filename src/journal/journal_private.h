@@ -32,7 +32,7 @@
 #include "journal/outcomes.h"
 #include "journal/progress.h"
 #include "journal/raft/replica_bulk.h"
-#include "journal/raft/replica_quiet.h"
+#include "journal/raft/replica_quiescence.h"
 #include "journal/raft/replica_snapshot.h"
 #include "journal/store_memory.h"
 #include "journal/store_space.h"

@@ -47,7 +47,7 @@ journal_sources = files(
   'raft/replica_lost.c',
   'raft/replica_notice.c',
   'raft/replica_pace.c',
-  'raft/replica_quiet.c',
+  'raft/replica_quiescence.c',
   'raft/replica_reappend.c',
   'raft/replica_renew.c',
   'raft/replica_restart.c',

@@ -16,7 +16,7 @@ void journal_retire_group(Journal *journal, JournalGroup *group) {
         replica_stop(replica);
         replica_release_id(replica);
         replica_wake(replica); /* so that nothing lists it again */
-        replica_quiet_done(replica);
+        replica_quiescence_done(replica);
     }
     if (journal_is_paused(group)) /* its owner no longer finds the group, and may be freed */
         journal_resume(journal, group);

@@ -165,7 +165,8 @@ static void successor_is_elected_after_a_failed_handoff(void) {
 }
 
 /* The successor lags, so Raft gives the transfer up. Between far servers the leader then keeps the
- * publishes for seconds more, while its group is quiet. The audit must not begin in that time. */
+ * publishes for seconds more, while its group is quiescent. The audit must not begin in that time.
+ */
 static void failed_transfer_ends_before_the_cluster_settles(void) {
     char subject[64], body[64];
 

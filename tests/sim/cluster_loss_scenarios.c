@@ -263,7 +263,7 @@ static void only_replica_is_asked_during_its_start(void) {
 /* Clients of a leader without a majority would wait for answers that never come. */
 static void leader_loses_both_followers(void) {
     begin(3);
-    if (pick(2)) /* else the group is quiet */
+    if (pick(2)) /* else the group is quiescent */
         publish(a, book, 1);
     server_end(b, END_KILL);
     server_end(c, END_KILL);

@@ -125,7 +125,7 @@ static const Replica *full_when_quiet;
 
 WRAP(bool, store_space_is_full, const StoreSpace *space) {
     return __real_store_space_is_full(space) ||
-           (full_when_quiet && full_when_quiet->quiet.is_quiet &&
+           (full_when_quiet && full_when_quiet->quiescence.is_quiescent &&
             full_when_quiet->journal->store->space == space);
 }
 
@@ -136,7 +136,7 @@ static void follower_is_full_as_it_falls_quiet(void) {
     world_run(SETTLE_MS);
     publish(a, book, 1);
     full_when_quiet = server_stream(b, book->name)->group.replica;
-    for (uint64_t until_ms = world.now_ms + SETTLE_MS; !full_when_quiet->quiet.is_quiet;
+    for (uint64_t until_ms = world.now_ms + SETTLE_MS; !full_when_quiet->quiescence.is_quiescent;
          world_step(1))
         if (world.now_ms > until_ms)
             seed_fail("the follower stays awake");

@@ -3,7 +3,7 @@
 #include "cluster_stage.h"
 #include "jetstream/consumer/consumer.h"
 
-/* ---- quiet groups ---- */
+/* ---- quiescent groups ---- */
 
 /* A quiescent group sends no heartbeats, and must still notice that it needs an election. */
 static void quiet_leader_restarts(void) {

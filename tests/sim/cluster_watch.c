@@ -209,7 +209,7 @@ void watch_worker(unsigned n, Worker *worker) {
         const Replica *replica = CONTAINER_OF(link, Replica, link);
         if (replica_is_incomplete(replica) && !world.servers[n].is_failed)
             seed_fail("n%u takes its replica of group %u for damaged", n, replica->group->id);
-        if (!replica_is_damaged(replica) && !replica->quiet.is_quiet)
+        if (!replica_is_damaged(replica) && !replica->quiescence.is_quiescent)
             watch_replica(n, replica);
     }
 }
@@ -248,7 +248,7 @@ unsigned watch_leader_of(const Book *book) {
 
 bool watch_is_quiet(unsigned n, const Book *book) {
     const Replica *replica = replica_on(n, book)->group.replica;
-    return !replica || replica->quiet.is_quiet;
+    return !replica || replica->quiescence.is_quiescent;
 }
 
 /* A sender that has missed the end of its snapshot transfer waits for a time-out. */
@@ -289,8 +289,8 @@ static const char *trouble_of(const Book *book) {
     return count == led->config->num_replicas ? NULL : "has another number of replicas";
 }
 
-/* A group whose transfer has failed is quiet, but its leader keeps back writes until the step-down
- * ends. */
+/* A group whose transfer has failed is quiescent, but its leader keeps back writes until the
+ * step-down ends. */
 static bool has_step_downs(unsigned n) {
     for (unsigned i = 0; i < world.servers[n].all[0]->count; i++)
         if (world.servers[n].all[i]->jetstream->step_downs.len)
@@ -328,7 +328,7 @@ static void tell_replicas(void) {
                           n, one->group->id, one->id, one->leader, one->term,
                           one->group->index_applied, one->group->index_last,
                           journal_members(one->group, &member, 1),
-                          one->quiet.is_quiet ? ", quiet" : "",
+                          one->quiescence.is_quiescent ? ", quiet" : "",
                           replica_is_damaged(one) ? ", damaged" : "");
             }
 }

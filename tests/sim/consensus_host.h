@@ -22,7 +22,7 @@ typedef enum Careless {
     SNAPSHOT_KEEPS_INDEX,      /* a state that came is newer than the message says */
     RETURN_AS_THE_SAME,        /* who has forgotten something, under the same id */
     PUBLISH_WHILE_GIVING_AWAY, /* the lead */
-    SLEEP_ON,                  /* only entries wake a quiet group */
+    SLEEP_ON,                  /* only entries wake a quiescent group */
     IGNORE_DROPPED_BLOCK,      /* wait for no absent voter */
     CAUGHT_UP_AT_A_HEARTBEAT,
     CARELESSNESSES

@@ -129,8 +129,8 @@ static void two_majorities(void) {
     await("equal replicas", is_equal);
 }
 
-/* A leads a quiet group and is back before anybody missed it: the others do not tick, so for them
- * its time never ends. */
+/* A leads a quiescent group and is back before anybody missed it: the others do not tick, so for
+ * them its time never ends. */
 static void quiet_without_a_leader(void) {
     world_begin(world.seed, 3, 3);
     (void)lead(A);

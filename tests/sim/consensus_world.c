@@ -196,14 +196,14 @@ void world_lull(void) {
     if (!leader)
         return;
     consensus_view(leader->engine, &view);
-    if (!view.is_quiet || leader->state.index < view.last)
+    if (!view.is_quiescent || leader->state.index < view.last)
         return;
     for (unsigned i = 0; i < world.server_count; i++) {
         ConsensusHost *host = &world.hosts[i];
         if (!host->is_up || world.is_cut[leader->server][i])
             continue;
         consensus_view(host->engine, &other);
-        host->is_asleep |= other.is_quiet && other.term == view.term && other.last == view.last;
+        host->is_asleep |= other.is_quiescent && other.term == view.term && other.last == view.last;
     }
 }
 

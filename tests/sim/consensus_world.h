@@ -40,7 +40,7 @@ typedef struct ConsensusWorld {
     VEC(Truth) truths;     /* from CONSENSUS_BOOTSTRAP_INDEX + 1 on */
     VEC(uint64_t) leaders; /* by term: replica */
     VEC(Term) terms;
-    bool is_lazy;          /* quiet groups are not ticked */
+    bool is_lazy;          /* quiescent groups are not ticked */
     bool is_still;         /* nothing is */
     bool has_restart_rule; /* consensus_restart.h */
     bool is_patient;       /* a replica that has dropped a block waits without a time limit */

@@ -161,7 +161,7 @@ pub struct Setup {
 pub struct View {
     pub role: u32,
     pub takes: bool,
-    pub is_quiet: bool,
+    pub is_quiescent: bool,
     pub has_one_voter: bool,
     pub leader: u64,
     pub term: u64,

@@ -164,7 +164,7 @@ impl Engine {
             return;
         }
         if self.leads() {
-            self.raw.raft.maybe_free_inflight_buffers(); // of a quiet group
+            self.raw.raft.maybe_free_inflight_buffers(); // of a quiescent group
         }
         self.raw.tick();
         let raft = &mut self.raw.raft;

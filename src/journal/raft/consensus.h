@@ -83,8 +83,8 @@ typedef enum ConsensusMessageType {
 typedef struct ConsensusMessage {
     ConsensusMessageType type;
     bool is_rejected; /* replies */
-    /* CONSENSUS_VOTE: the leader is transferring its lead. Heartbeats: see replica_quiet.h. Append
-     * replies: see replica_urgency.c. */
+    /* CONSENSUS_VOTE: the leader is transferring its lead. Heartbeats: see replica_quiescence.h.
+     * Append replies: see replica_urgency.c. */
     bool is_forced;
     uint64_t from, to, term;
     uint64_t index, index_term; /* the entry before an append; a candidate's last; the snapshot's */
@@ -183,7 +183,7 @@ MUST_CHECK Status consensus_open(const ConsensusSetup *setup, const ConsensusOps
                                  Consensus **out_consensus);
 void consensus_close(Consensus *consensus); /* NULL is fine */
 
-/* The host calls it about every 100 ms. It may leave ticks out while the group is quiet
+/* The host calls it about every 100 ms. It may leave ticks out while the group is quiescent
  * (ConsensusView), but not during a transfer of the lead. */
 MUST_CHECK Status consensus_tick(Consensus *consensus);
 
@@ -254,8 +254,8 @@ MUST_CHECK Status consensus_resign(Consensus *consensus);
 
 typedef struct ConsensusView {
     ConsensusRole role;
-    bool takes;    /* the host may write and propose records */
-    bool is_quiet; /* leader: all members have all entries, and know that they are committed.
+    bool takes;        /* the host may write and propose records */
+    bool is_quiescent; /* leader: all members have all entries, and know that they are committed.
                       Follower: all that it has is committed, and there is a leader */
     bool has_one_voter;
     uint64_t leader, term, last, commit;

@@ -36,7 +36,7 @@ Replica *replica_new(Journal *journal, JournalGroup *group, const ReplicaNote *s
     list_init(&replica->reads);
     /* A late answer to a read of an earlier start must not pass for one of this start. */
     replica->request = rand_u64(&journal->home->rand) >> 1;
-    replica_quiet_init(replica);
+    replica_quiescence_init(replica);
     link_init(&replica->due);
     link_init(&replica->writing);
     link_init(&replica->step.link);
@@ -53,7 +53,7 @@ Replica *replica_new(Journal *journal, JournalGroup *group, const ReplicaNote *s
 
 static void replica_free(Replica *replica) {
     consensus_close(replica->engine);
-    replica_quiet_done(replica);
+    replica_quiescence_done(replica);
     replica_pace_end(replica);
     replica_hold_end(replica);
     for (size_t i = 0; i < replica->entries.len; i++) {
@@ -116,7 +116,7 @@ void replica_leave(JournalGroup *group) {
     replica_forget_messages(replica, false);
     replica_pace_end(replica);
     replica_hold_end(replica);
-    replica_quiet_done(replica);
+    replica_quiescence_done(replica);
     if (replica_is_restarting(replica))
         witness_count_restarting(journal->store->witness, -1);
     replica->is_gone = true;
@@ -260,7 +260,7 @@ size_t journal_progress(const JournalGroup *group, ConsensusProgress *list, size
     if (replica && replica->engine && replica->is_leading) {
         size_t count = consensus_progress(replica->engine, list, max);
         for (size_t i = 0; i < count && i < max; i++)
-            list[i].is_active = (list[i].is_active || replica->quiet.is_quiet) &&
+            list[i].is_active = (list[i].is_active || replica->quiescence.is_quiescent) &&
                                 !replica_is_away(replica, list[i].replica);
         return count;
     }
@@ -386,7 +386,8 @@ void replica_take_message(Replica *replica, const ConsensusMessage *message, Sli
         return;
     replica_greet_back(replica, message);
     replica_note_contact(replica, message);
-    if (!replica_quiet_on_receive(replica, message) || !replica_tie_on_receive(replica, message) ||
+    if (!replica_quiescence_on_receive(replica, message) ||
+        !replica_tie_on_receive(replica, message) ||
         !replica_restart_on_receive(replica, message) ||
         (message->type == CONSENSUS_APPEND && replica_is_swamped(replica)))
         return;

@@ -58,8 +58,8 @@ void journal_note_commit(JournalGroup *group, uint64_t index);
 bool journal_is_reapplying(const JournalGroup *group);
 /* A client reads from this replica: for a while its leader keeps it as fresh as it can. */
 void journal_note_reader(JournalGroup *group);
-/* The replicated groups of this worker that are not quiet; all that are damaged or have no leader
- * are among them. each must not remove a group. */
+/* The replicated groups of this worker that are not quiescent; all that are damaged or have no
+ * leader are among them. each must not remove a group. */
 void journal_each_awake(Journal *journal, void (*each)(JournalGroup *group, void *cookie),
                         void *cookie);
 /* The id of this server's replica; 0 when unreplicated. */
@@ -87,7 +87,8 @@ bool journal_is_transferring(const JournalGroup *group);
  * The catalog's replica stands as ever. The group need not be replicated yet. */
 void journal_set_reluctant(JournalGroup *group, bool is_reluctant);
 
-/* All replicas of this worker stand for election as late as reluctant ones. Quiet ones stay so. */
+/* All replicas of this worker stand for election as late as reluctant ones. Quiescent ones stay so.
+ */
 void journal_set_slow_disk(Journal *journal, bool is_slow);
 /* Has the disk show how fast it is (LogStats): the replica writes its term and vote again. It does
  * nothing while it has other writes under way, has no leader, or is receiving a snapshot. */
@@ -123,7 +124,8 @@ typedef struct ReplicaWire {
     void (*send)(void *cookie, uint32_t group, const ConsensusMessage *message,
                  const RecordSpan *records, size_t count, bool is_urgent);
     /* The epoch of a server (the upper half of its replicas' ids). 0: the server is away. Else a
-     * number that changes whenever messages may have been lost. NULL: no group is ever quiet. */
+     * number that changes whenever messages may have been lost. NULL: no group is ever quiescent.
+     */
     uint64_t (*epoch)(void *cookie, uint32_t server);
     /* False: a link to another server is being made. Else so many servers are known to be down, as
      * a dial was refused or has timed out. The answer is as of the previous call. NULL: a server

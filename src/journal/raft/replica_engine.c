@@ -47,7 +47,7 @@ void replica_look(Replica *replica) {
 }
 
 static void await_repair(Replica *replica, const char *why) {
-    if (replica->quiet.is_queued)
+    if (replica->quiescence.is_queued)
         replica_wake(replica);
     replica_snapshot_cancel(replica);
     snapshot_receiver_want(replica);
@@ -455,7 +455,7 @@ static void tick(Replica *replica) {
         stand(replica);
     if (can_go_on(replica))
         make_up_ticks(replica);
-    if (can_go_on(replica) && replica_quiet_on_tick(replica) && !replica_awaits_votes(replica))
+    if (can_go_on(replica) && replica_quiescence_on_tick(replica) && !replica_awaits_votes(replica))
         (void)replica_called(replica, consensus_tick(replica->engine));
 }
 

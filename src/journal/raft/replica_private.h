@@ -28,7 +28,7 @@
  * replica_greet.c    the founders of a group meet
  * replica_notice.c   followers hear of a commit before clients do
  * replica_ticks.c    when ticks come, and who waits for its turn
- * replica_quiet.c    the groups that need no ticks
+ * replica_quiescence.c    the groups that need no ticks
  * replica_send.c     messages to the others, with records
  * replica_bulk.h     those that are large
  * replica_hold.h     appends that wait for their turn at the disk
@@ -296,7 +296,7 @@ typedef struct Replica {
     /* Each of these has a file of its own. */
     ReplicaSnapshots snapshots;        /* replica_snapshot.h */
     ReplicaContact contact;            /* replica_status.c */
-    ReplicaQuiet quiet;                /* replica_quiet.h */
+    ReplicaQuiescence quiescence;      /* replica_quiescence.h */
     ReplicaSlowDisk slow_disk;         /* replica_slow_disk.c */
     ReplicaTie tie;                    /* replica_tie.c */
     uint64_t readers_until_ns;         /* replica_urgency.c */

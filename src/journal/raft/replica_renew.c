@@ -57,7 +57,7 @@ bool replica_is_contradicted(const Replica *replica, const ConsensusMessage *mes
 void journal_each_damaged(Journal *journal, void (*visit)(void *cookie, uint32_t group),
                           void *cookie) {
     LIST_FOR_EACH(link, &journal->ticks.awake) {
-        const Replica *replica = CONTAINER_OF(link, Replica, quiet.awake);
+        const Replica *replica = CONTAINER_OF(link, Replica, quiescence.awake);
         if (replica_is_damaged(replica) && !replica->is_gone)
             visit(cookie, replica->group->id);
     }

@@ -23,7 +23,7 @@ typedef enum ReplicaDamage {
 /* Stopped or not. */
 ReplicaDamage journal_damage(const JournalGroup *group);
 
-/* The groups of this worker whose replica waits to be healed. Quiet groups cost nothing. */
+/* The groups of this worker whose replica waits to be healed. Quiescent groups cost nothing. */
 void journal_each_damaged(Journal *journal, void (*visit)(void *cookie, uint32_t group),
                           void *cookie);
 

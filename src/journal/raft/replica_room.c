@@ -163,8 +163,9 @@ void replica_room_on_send(const Replica *replica, ConsensusMessage *message) {
     if (!is_reply(message))
         return;
     const SpaceBudget budget = store_space_budget(space_of(replica));
-    /* A quiet follower takes it back only when a tick sees the change, so a tick must know it. */
-    const bool can_take_back = !replica->quiet.is_quiet || replica->journal->was_full;
+    /* A quiescent follower takes it back only when a tick sees the change, so a tick must know it.
+     */
+    const bool can_take_back = !replica->quiescence.is_quiescent || replica->journal->was_full;
     uint64_t window = replica_has_much_to_apply(replica)
                           ? 0
                           : store_memory_window(replica->journal->store->memory);
@@ -185,7 +186,7 @@ void replicas_look_at_room(Journal *journal) {
     journal->was_full = is_full_now;
     LIST_FOR_EACH(link, &journal->replicas) {
         Replica *replica = CONTAINER_OF(link, Replica, link);
-        if (replica->quiet.is_quiet && !replica->is_leading)
+        if (replica->quiescence.is_quiescent && !replica->is_leading)
             replica_wake(replica);
     }
 }

@@ -86,7 +86,7 @@ void replica_send(Replica *replica, const ConsensusMessage *message) {
         return;
     Outgoing out = {.replica = replica, .message = *message};
     out.is_question = replica->is_asking && message->type == CONSENSUS_HEARTBEAT && message->asker;
-    if (!replica_quiet_on_send(replica, &out.message))
+    if (!replica_quiescence_on_send(replica, &out.message))
         return;
     if (message->type == CONSENSUS_SNAPSHOT) {
         replica_note_sent_snapshot(replica, message->to);

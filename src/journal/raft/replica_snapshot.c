@@ -108,7 +108,7 @@ static void patrol(Replica *replica) {
         replica_send_aside(replica, MESSAGE_WITNESS, (ConsensusMessage){0}, NULL);
     if (applied == snapshots->patrolled_index && applied != snapshots->digest.index)
         replica_send_digest(replica);
-    if (applied == snapshots->patrolled_index && replica->quiet.is_quiet)
+    if (applied == snapshots->patrolled_index && replica->quiescence.is_quiescent)
         list_remove(&snapshots->patrolled);
     snapshots->patrolled_index = applied;
     if (replica->group->snapshot_index)

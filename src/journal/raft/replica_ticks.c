@@ -20,11 +20,11 @@ enum { WINDOW_SHARE_MIN = 20 };
 /* --- the queue --- */
 
 void replica_queue(Replica *replica) {
-    if (replica->quiet.is_queued)
+    if (replica->quiescence.is_queued)
         return;
-    replica->quiet.is_queued = true;
-    list_remove(&replica->quiet.awake);
-    list_push_back(&replica->journal->ticks.queued, &replica->quiet.awake);
+    replica->quiescence.is_queued = true;
+    list_remove(&replica->quiescence.awake);
+    list_push_back(&replica->journal->ticks.queued, &replica->quiescence.awake);
 }
 
 /* Those that led before come first, so each server begins with other groups. The rest is shuffled:
@@ -55,15 +55,15 @@ static void give_tick(Replica *replica) {
 }
 
 static bool waits_for_others(const Replica *replica) {
-    return replica->is_leading ? replica->quiet.awaited != 0 : !replica->leader;
+    return replica->is_leading ? replica->quiescence.awaited != 0 : !replica->leader;
 }
 
 static void wake_queued(JournalTicks *ticks, size_t waiting) {
     size_t least = 1 + ticks->window / WINDOW_SHARE_MIN;
     size_t room = waiting + least < ticks->window ? ticks->window - waiting : least;
     for (; room > 0 && !list_is_empty(&ticks->queued); room--) {
-        Replica *replica = CONTAINER_OF(ticks->queued.next, Replica, quiet.awake);
-        if (!replica->quiet.is_quiet) /* it has waited since the start */
+        Replica *replica = CONTAINER_OF(ticks->queued.next, Replica, quiescence.awake);
+        if (!replica->quiescence.is_quiescent) /* it has waited since the start */
             replica->missed_ticks = ticks->count;
         replica_wake(replica);
         give_tick(replica);
@@ -82,7 +82,7 @@ static void on_timer(Timer *timer) {
     replicas_look_at_servers(journal);
     replicas_look_at_room(journal);
     LIST_FOR_EACH(link, &ticks->awake) {
-        Replica *replica = CONTAINER_OF(link, Replica, quiet.awake);
+        Replica *replica = CONTAINER_OF(link, Replica, quiescence.awake);
         give_tick(replica);
         awake++;
         waiting += waits_for_others(replica);
@@ -97,7 +97,7 @@ static uint64_t wanted_interval_ns(const JournalTicks *ticks) {
         return TICK_NS;
     if (list_is_empty(&ticks->awake))
         return IDLE_TICK_NS;
-    const Replica *only = CONTAINER_OF(ticks->awake.next, Replica, quiet.awake);
+    const Replica *only = CONTAINER_OF(ticks->awake.next, Replica, quiescence.awake);
     return only->group->id == 0 && replica_is_at_rest(only) ? RESTING_TICK_NS : TICK_NS;
 }
 

@@ -54,7 +54,7 @@ impl Engine {
         View {
             role: self.role(),
             takes: self.takes(),
-            is_quiet: commit == last && is_settled && self.is_durable(),
+            is_quiescent: commit == last && is_settled && self.is_durable(),
             has_one_voter: raft.prs().is_singleton(),
             leader: raft.leader_id,
             term: raft.term,

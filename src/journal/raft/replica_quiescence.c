@@ -1,10 +1,10 @@
-#include "journal/raft/replica_quiet.h"
+#include "journal/raft/replica_quiescence.h"
 
 #include "io/clock.h"
 #include "journal/raft/replica_private.h"
 
 enum {
-    /* A group with more members is never quiet. */
+    /* A group with more members is never quiescent. */
     MEMBERS_MAX = REPLICA_MEMBERS_MAX,
     /* After so many ticks without a message a replica gives up a peer whose server is away. */
     GONE_TICKS = 2,
@@ -22,15 +22,15 @@ enum {
     PREVOTES_PER_TICK = 1000,
 };
 
-void replica_quiet_init(Replica *replica) {
-    list_push_back(&replica->journal->ticks.awake, &replica->quiet.awake);
+void replica_quiescence_init(Replica *replica) {
+    list_push_back(&replica->journal->ticks.awake, &replica->quiescence.awake);
     list_push_back(&replica->journal->snapshots.patrolled, &replica->snapshots.patrolled);
 }
 
-void replica_quiet_done(Replica *replica) {
-    list_remove(&replica->quiet.awake);
+void replica_quiescence_done(Replica *replica) {
+    list_remove(&replica->quiescence.awake);
     list_remove(&replica->snapshots.patrolled);
-    vec_done(&replica->quiet.agreed);
+    vec_done(&replica->quiescence.agreed);
 }
 
 /* --- other servers --- */
@@ -82,9 +82,9 @@ static bool depends_on(const Replica *replica, uint32_t server) {
     return false;
 }
 
-/* A quiet leader that keeps its majority is in no hurry to hear from that server. */
+/* A quiescent leader that keeps its majority is in no hurry to hear from that server. */
 static void on_new_epoch(Replica *replica, const WatchedServer *server) {
-    if (replica->is_leading && replica->quiet.is_quiet &&
+    if (replica->is_leading && replica->quiescence.is_quiescent &&
         (server->epoch != 0 || has_quorum(replica, replica_is_away)))
         replica_queue(replica);
     else
@@ -118,45 +118,47 @@ static bool is_idle(const Replica *replica) {
            has_epochs(replica->journal);
 }
 
-/* The catalog is never quiet: its heartbeats show a worker that hangs while its server pulses. */
+/* The catalog is never quiescent: its heartbeats show a worker that hangs while its server pulses.
+ */
 static bool is_settled(const Replica *replica) {
     return replica->group->id != 0 && is_idle(replica);
 }
 
-static void fall_quiet(Replica *replica) {
-    replica->quiet.is_queued = false;
-    replica->quiet.awaited = 0;
-    replica->quiet.is_quiet = true;
-    replica->quiet.silent_ticks = GONE_TICKS - 1;
-    list_remove(&replica->quiet.awake);
+static void become_quiescent(Replica *replica) {
+    replica->quiescence.is_queued = false;
+    replica->quiescence.awaited = 0;
+    replica->quiescence.is_quiescent = true;
+    replica->quiescence.silent_ticks = GONE_TICKS - 1;
+    list_remove(&replica->quiescence.awake);
 }
 
 void replica_wake(Replica *replica) {
-    ReplicaQuiet *quiet = &replica->quiet;
-    quiet->is_offering = false;
-    quiet->patience = 0;
-    vec_clear(&quiet->agreed);
-    if (!quiet->is_quiet && !quiet->is_queued)
+    ReplicaQuiescence *quiescence = &replica->quiescence;
+    quiescence->is_offering = false;
+    quiescence->patience = 0;
+    vec_clear(&quiescence->agreed);
+    if (!quiescence->is_quiescent && !quiescence->is_queued)
         return;
-    quiet->is_quiet = quiet->is_queued = false;
-    list_remove(&quiet->awake);
-    list_push_back(&replica->journal->ticks.awake, &quiet->awake);
+    quiescence->is_quiescent = quiescence->is_queued = false;
+    list_remove(&quiescence->awake);
+    list_push_back(&replica->journal->ticks.awake, &quiescence->awake);
     list_remove(&replica->snapshots.patrolled);
     list_push_back(&replica->journal->snapshots.patrolled, &replica->snapshots.patrolled);
     replica_forget(replica, log_floor(replica->journal->store->log)); /* as its ticks would have */
 }
 
 void replica_wake_for_work(Replica *replica) {
-    if ((replica->quiet.is_quiet || replica->quiet.is_offering) && !is_settled(replica))
+    if ((replica->quiescence.is_quiescent || replica->quiescence.is_offering) &&
+        !is_settled(replica))
         replica_wake(replica);
 }
 
 void journal_each_awake(Journal *journal, void (*each)(JournalGroup *group, void *cookie),
                         void *cookie) {
     LIST_FOR_EACH(link, &journal->ticks.awake)
-    each(CONTAINER_OF(link, Replica, quiet.awake)->group, cookie);
+    each(CONTAINER_OF(link, Replica, quiescence.awake)->group, cookie);
     LIST_FOR_EACH(link, &journal->ticks.queued)
-    each(CONTAINER_OF(link, Replica, quiet.awake)->group, cookie);
+    each(CONTAINER_OF(link, Replica, quiescence.awake)->group, cookie);
 }
 
 static void call(Replica *replica, uint64_t to) {
@@ -187,21 +189,21 @@ void replicas_send_calls(Journal *journal) {
 /* --- the leader --- */
 
 static bool has_agreed(const Replica *replica, uint64_t member) {
-    for (size_t i = 0; i < replica->quiet.agreed.len; i++)
-        if (replica->quiet.agreed.at[i] == member)
+    for (size_t i = 0; i < replica->quiescence.agreed.len; i++)
+        if (replica->quiescence.agreed.at[i] == member)
             return true;
     return member == replica->id;
 }
 
 static void note_reply(Replica *replica, uint64_t member, bool agrees) {
-    ReplicaQuiet *quiet = &replica->quiet;
-    for (size_t i = 0; i < quiet->agreed.len; i++)
-        if (quiet->agreed.at[i] == member)
-            vec_remove_unordered(&quiet->agreed, i);
+    ReplicaQuiescence *quiescence = &replica->quiescence;
+    for (size_t i = 0; i < quiescence->agreed.len; i++)
+        if (quiescence->agreed.at[i] == member)
+            vec_remove_unordered(&quiescence->agreed, i);
     if (!agrees)
-        quiet->patience = 0;
-    else if (quiet->is_offering)
-        vec_push(&quiet->agreed, member);
+        quiescence->patience = 0;
+    else if (quiescence->is_offering)
+        vec_push(&quiescence->agreed, member);
 }
 
 /* All members whose servers are there. */
@@ -225,11 +227,11 @@ static uint64_t bit_of(uint64_t member) {
 static bool may_send_heartbeat(Replica *replica, uint64_t to) {
     bool is_away = replica_is_away(replica, to);
     if (!is_away)
-        replica->quiet.awaited |= bit_of(to);
-    if (replica->quiet.withheld == 0)
-        replica->quiet.awaited_ticks = 0;
+        replica->quiescence.awaited |= bit_of(to);
+    if (replica->quiescence.withheld == 0)
+        replica->quiescence.awaited_ticks = 0;
     return !replica->journal->ticks.is_crowded || replica->group->id == 0 ||
-           !(is_away || (replica->quiet.withheld & bit_of(to)));
+           !(is_away || (replica->quiescence.withheld & bit_of(to)));
 }
 
 static bool is_gone(const Replica *replica, uint64_t member) {
@@ -246,24 +248,24 @@ static bool has_lost_majority(const Replica *replica) {
 }
 
 static bool tick_leader(Replica *replica) {
-    ReplicaQuiet *quiet = &replica->quiet;
+    ReplicaQuiescence *quiescence = &replica->quiescence;
     if (has_lost_majority(replica)) {
         (void)replica_called(replica, consensus_resign(replica->engine));
         return false;
     }
-    quiet->withheld = ++quiet->awaited_ticks < REPEAT_TICKS ? quiet->awaited : 0;
+    quiescence->withheld = ++quiescence->awaited_ticks < REPEAT_TICKS ? quiescence->awaited : 0;
     if (!is_settled(replica) || !has_quorum(replica, replica_is_away)) {
         replica_wake(replica);
         return true;
     }
     if (have_all_agreed(replica)) {
-        fall_quiet(replica);
+        become_quiescent(replica);
         return false;
     }
-    if (quiet->patience && --quiet->patience)
+    if (quiescence->patience && --quiescence->patience)
         return false;
-    quiet->is_offering = true;
-    quiet->patience = OFFER_TICKS;
+    quiescence->is_offering = true;
+    quiescence->patience = OFFER_TICKS;
     return true;
 }
 
@@ -288,7 +290,7 @@ static bool is_learner(const Replica *replica) {
 }
 
 static bool tick_follower(Replica *replica) {
-    unsigned ticks = ++replica->quiet.silent_ticks;
+    unsigned ticks = ++replica->quiescence.silent_ticks;
     if (ticks >= GONE_TICKS && has_leader_away(replica) && !give_up_leader(replica))
         return false;
     /* A voter forgets a leader that has resigned when it stands for election. */
@@ -304,7 +306,7 @@ static bool tick_follower(Replica *replica) {
 bool replica_lets_others_stand(const Replica *replica) {
     return (replica->group->is_reluctant || replica->journal->has_slow_disk ||
             replica_has_much_to_apply(replica)) &&
-           replica->group->id != 0 && replica->quiet.silent_ticks < RELUCTANT_TICKS;
+           replica->group->id != 0 && replica->quiescence.silent_ticks < RELUCTANT_TICKS;
 }
 
 /* A follower that is awake calls its leader, and tells the news in its reply to a heartbeat. */
@@ -321,51 +323,51 @@ bool replica_is_at_rest(const Replica *replica) {
         return false;
     if (replica->is_leading)
         return has_quorum(replica, replica_is_away);
-    return replica->quiet.silent_ticks < RESTLESS_TICKS && !has_leader_away(replica);
+    return replica->quiescence.silent_ticks < RESTLESS_TICKS && !has_leader_away(replica);
 }
 
-bool replica_quiet_on_tick(Replica *replica) {
-    if (replica->quiet.is_quiet)
+bool replica_quiescence_on_tick(Replica *replica) {
+    if (replica->quiescence.is_quiescent)
         return false;
     replica_restart_on_tick(replica);
     return replica->is_leading ? tick_leader(replica) : tick_follower(replica);
 }
 
-bool replica_quiet_on_receive(Replica *replica, const ConsensusMessage *message) {
-    ReplicaQuiet *quiet = &replica->quiet;
+bool replica_quiescence_on_receive(Replica *replica, const ConsensusMessage *message) {
+    ReplicaQuiescence *quiescence = &replica->quiescence;
     bool is_marked = message->is_forced && message->term == replica->term &&
                      message->commit == replica->group->index_applied;
     if (message->type == CONSENSUS_HEARTBEAT_REPLY)
-        quiet->awaited &= ~bit_of(message->from);
-    if (message->type == CONSENSUS_HEARTBEAT_REPLY && (is_marked || !quiet->is_quiet)) {
+        quiescence->awaited &= ~bit_of(message->from);
+    if (message->type == CONSENSUS_HEARTBEAT_REPLY && (is_marked || !quiescence->is_quiescent)) {
         note_reply(replica, message->from, is_marked);
         return true;
     }
     if (message->type == CONSENSUS_HEARTBEAT && is_marked && is_settled(replica) &&
         !has_leader_away(replica)) {
-        fall_quiet(replica);
+        become_quiescent(replica);
         return true;
     }
     replica_wake(replica);
     if (message->type == CONSENSUS_HEARTBEAT || message->type == CONSENSUS_APPEND)
-        quiet->silent_ticks = 0;
+        quiescence->silent_ticks = 0;
     if (message->type != CONSENSUS_PREVOTE)
         return true;
     replicas_look_at_servers(replica->journal); /* the candidate may have noticed first */
     return !has_leader_away(replica) || give_up_leader(replica);
 }
 
-bool replica_quiet_on_send(Replica *replica, ConsensusMessage *message) {
+bool replica_quiescence_on_send(Replica *replica, ConsensusMessage *message) {
     JournalTicks *ticks = &replica->journal->ticks;
     if (message->type == CONSENSUS_PREVOTE) { /* the others come first next time */
         ticks->prevotes++;
-        list_remove(&replica->quiet.awake);
-        list_push_back(&ticks->awake, &replica->quiet.awake);
+        list_remove(&replica->quiescence.awake);
+        list_push_back(&ticks->awake, &replica->quiescence.awake);
     }
     if (message->type == CONSENSUS_HEARTBEAT)
-        message->is_forced = replica->quiet.is_offering;
+        message->is_forced = replica->quiescence.is_offering;
     else if (message->type == CONSENSUS_HEARTBEAT_REPLY)
-        message->is_forced = replica->quiet.is_quiet;
+        message->is_forced = replica->quiescence.is_quiescent;
     return message->type != CONSENSUS_HEARTBEAT || message->asker != 0 ||
            may_send_heartbeat(replica, message->to);
 }
