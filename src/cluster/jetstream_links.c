@@ -9,7 +9,7 @@ struct JetStreamLinkSet {
     unsigned workers;
     Worker *main;
     RemoteShared shared;
-    Pulses *pulses;
+    PeerHeartbeats *peer_heartbeats;
     ClusterClock *clock;
     RemoteCalls *calls[LIMIT_WORKERS + 1]; /* the main worker's too */
     ReplicaLink *replicas[LIMIT_WORKERS];
@@ -21,13 +21,13 @@ JetStreamLinkSet *jetstream_links_new(Worker **all, size_t named) {
     set->workers = all[0]->count;
     set->main = all[set->workers];
     atomic_count_set(&set->shared.named, named);
-    set->pulses = pulses_new(all[set->workers], remote_calls_send_pulse);
+    set->peer_heartbeats = peer_heartbeats_new(all[set->workers], remote_calls_send_peer_heartbeat);
     set->clock = cluster_clock_new();
     for (unsigned i = 0; i <= set->workers; i++)
-        set->calls[i] =
-            remote_calls_new(all[i]->cluster, all[i], &set->shared, set->pulses, set->clock);
+        set->calls[i] = remote_calls_new(all[i]->cluster, all[i], &set->shared,
+                                         set->peer_heartbeats, set->clock);
     for (unsigned i = 0; i < set->workers; i++) {
-        set->replicas[i] = replica_link_new(all[i]->cluster, all[i], set->pulses);
+        set->replicas[i] = replica_link_new(all[i]->cluster, all[i], set->peer_heartbeats);
         set->links[i] = (JetStreamLinks){remote_calls_ops(set->calls[i]),
                                          replica_link_wire(set->replicas[i]), set->clock};
     }
@@ -101,7 +101,7 @@ void jetstream_links_free(JetStreamLinkSet *set) {
         remote_calls_free(set->calls[i]);
     for (unsigned i = 0; i < set->workers; i++)
         replica_link_free(set->replicas[i]);
-    pulses_free(set->pulses);
+    peer_heartbeats_free(set->peer_heartbeats);
     cluster_clock_free(set->clock);
     mem_free(set);
 }

@@ -1,4 +1,5 @@
-/* All that JetStream needs of the other servers, for each worker: calls, replication, pulses. */
+/* All that JetStream needs of the other servers, for each worker: calls, replication, peer
+ * heartbeats. */
 #pragma once
 
 #include "cluster/cluster.h"

@@ -24,7 +24,7 @@ cluster_sources = files(
   'peer_lost.c',
   'peer_message.c',
   'peer_port.c',
-  'pulses.c',
+  'peer_heartbeats.c',
   'replica_link.c',
   'routes.c',
   'tunnel.c',

@@ -14,9 +14,9 @@ enum {
     FRAME_TELL, /* u8 kind, and what a catalog says; on the control link */
 };
 
-/* No catalog says these. A pulse may have the sender's monotonic time (u64), and by that asks for a
- * ClockReading. */
-enum { TELL_PULSE = 0, TELL_CLOCK = 255 };
+/* No catalog says these. A peer heartbeat may have the sender's monotonic time (u64), and by that
+ * asks for a ClockReading. */
+enum { TELL_PEER_HEARTBEAT = 0, TELL_CLOCK = 255 };
 
 enum { CALL_PARTS = 7 }; /* account, subject, reply, client, presence, headers, payload */
 enum { TAIL_PARTS = 2 }; /* origin, author */
@@ -34,7 +34,7 @@ struct RemoteCalls {
     Worker *home;
     RemoteOps ops;
     RemoteShared *shared;
-    Pulses *pulses;
+    PeerHeartbeats *peer_heartbeats;
     ClusterClock *clock;
     Arena *arena; /* of other_clusters */
     const Slice *other_clusters;
@@ -208,8 +208,8 @@ static bool read_call(Slice body, Slice *out_account, RemoteRequest *out) {
     return true;
 }
 
-static void on_pulse(const RemoteCalls *calls, PeerLink *link, Slice body) {
-    pulses_on_pulse(calls->pulses, link);
+static void on_peer_heartbeat(const RemoteCalls *calls, PeerLink *link, Slice body) {
+    peer_heartbeats_on_heartbeat(calls->peer_heartbeats, link);
     if (body.len < sizeof(uint64_t))
         return;
     ClockReading reading = cluster_clock_read(calls->clock, bytes_get_u64(body.ptr));
@@ -225,8 +225,8 @@ static void on_clock(const RemoteCalls *calls, const PeerLink *link, Slice body)
 }
 
 static void on_tell(const RemoteCalls *calls, PeerLink *link, uint8_t kind, Slice body) {
-    if (kind == TELL_PULSE) {
-        on_pulse(calls, link, body);
+    if (kind == TELL_PEER_HEARTBEAT) {
+        on_peer_heartbeat(calls, link, body);
     } else if (kind == TELL_CLOCK) {
         on_clock(calls, link, body);
     } else {
@@ -258,9 +258,9 @@ static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, S
         api_on_unknown_account(js, name, &request);
 }
 
-void remote_calls_send_pulse(PeerLink *link, bool asks_time) {
+void remote_calls_send_peer_heartbeat(PeerLink *link, bool asks_time) {
     uint64_t now_ns = clock_mono_ns();
-    send_tell(link, TELL_PULSE, slice_from(&now_ns, asks_time ? sizeof now_ns : 0));
+    send_tell(link, TELL_PEER_HEARTBEAT, slice_from(&now_ns, asks_time ? sizeof now_ns : 0));
 }
 
 static void linked(Worker *here, Mail *mail) {
@@ -272,7 +272,7 @@ static void linked(Worker *here, Mail *mail) {
 
 static void on_up(void *cookie, PeerLink *link) {
     const RemoteCalls *calls = cookie;
-    pulses_on_link(calls->pulses, link, true);
+    peer_heartbeats_on_link(calls->peer_heartbeats, link, true);
     if (!link_is_control(link))
         return;
     cluster_clock_expect(calls->clock);
@@ -296,7 +296,7 @@ static void on_drained(void *cookie, PeerLink *link) {
 static void on_down(void *cookie, PeerLink *link) {
     const RemoteCalls *calls = cookie;
     JetStream *js = calls->home->jetstream;
-    pulses_on_link(calls->pulses, link, false);
+    peer_heartbeats_on_link(calls->peer_heartbeats, link, false);
     if (js && !link_is_control(link))
         object_service_on_unlinked(js, peer_name(link_peer(link)), link_lane(link));
     if (!link_is_control(link))
@@ -317,14 +317,15 @@ void remote_calls_note_failed_dial(Worker *main, Slice server, bool is_refused) 
     worker_post(main, main->all[0], &new_tell(server, is_refused, (Slice){0}, dial_failed)->mail);
 }
 
-RemoteCalls *remote_calls_new(Cluster *cluster, Worker *home, RemoteShared *shared, Pulses *pulses,
-                              ClusterClock *clock) {
+RemoteCalls *remote_calls_new(Cluster *cluster, Worker *home, RemoteShared *shared,
+                              PeerHeartbeats *peer_heartbeats, ClusterClock *clock) {
     RemoteCalls *calls = mem_zalloc(sizeof *calls);
     LinkHandler handler = {
         .cookie = calls, .up = on_up, .frame = on_frame, .drained = on_drained, .down = on_down};
 
-    *calls = (RemoteCalls){cluster, home,   {calls, send, tell, named, announce, NULL, offer},
-                           shared,  pulses, clock};
+    *calls = (RemoteCalls){
+        cluster,         home, {calls, send, tell, named, announce, NULL, offer}, shared,
+        peer_heartbeats, clock};
     cluster_handle(cluster, FRAME_CALL_FIRST, FRAME_CALL_LAST, &handler);
     return calls;
 }

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "cluster/cluster.h"
-#include "cluster/pulses.h"
+#include "cluster/peer_heartbeats.h"
 #include "io/atomic_count.h"
 #include "jetstream/call/cluster_clock.h"
 #include "jetstream/call/remote_request.h"
@@ -19,14 +19,14 @@ typedef struct RemoteShared {
 } RemoteShared;
 
 /* Set-up, on each worker, the main one too, after cluster_new. shared is the same for all. */
-RemoteCalls *remote_calls_new(Cluster *cluster, Worker *home, RemoteShared *shared, Pulses *pulses,
-                              ClusterClock *clock);
+RemoteCalls *remote_calls_new(Cluster *cluster, Worker *home, RemoteShared *shared,
+                              PeerHeartbeats *peer_heartbeats, ClusterClock *clock);
 void remote_calls_free(RemoteCalls *calls); /* NULL-safe */
 /* On a server with a gateway, in set-up and later on the home of calls: copies the names for
  * RemoteOps.other_clusters. */
 void remote_calls_set_other_clusters(RemoteCalls *calls, const Slice *names, size_t count);
-/* For pulses_new. */
-void remote_calls_send_pulse(PeerLink *link, bool asks_time);
+/* For peer_heartbeats_new. */
+void remote_calls_send_peer_heartbeat(PeerLink *link, bool asks_time);
 /* For JetStream.remote_ops; lives as long as calls. */
 const RemoteOps *remote_calls_ops(const RemoteCalls *calls);
 

@@ -27,7 +27,7 @@ typedef struct __attribute__((packed)) ReplicaHead {
 struct ReplicaLink {
     Cluster *cluster;
     Worker *home;
-    const Pulses *pulses;
+    const PeerHeartbeats *peer_heartbeats;
     ReplicaWire wire;
     ReplicaLink *bulk_carrier;       /* that of the worker of the bulk lanes */
     ClusterDials dials;              /* as the main worker told them last */
@@ -356,7 +356,8 @@ static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, S
 static uint64_t epoch(void *cookie, uint32_t number) {
     const ReplicaLink *replicas = cookie;
     const RemoteServer *server = jetstream_server(replicas->home->jetstream, number);
-    return server ? pulses_epoch(replicas->pulses, remote_server_name(server)) : 0;
+    return server ? peer_heartbeats_epoch(replicas->peer_heartbeats, remote_server_name(server))
+                  : 0;
 }
 
 static Slice name(void *cookie, uint32_t number) {
@@ -402,7 +403,8 @@ static bool count_down(void *cookie, unsigned *out_count) {
     return !replicas->dials.is_connecting;
 }
 
-ReplicaLink *replica_link_new(Cluster *cluster, Worker *home, const Pulses *pulses) {
+ReplicaLink *replica_link_new(Cluster *cluster, Worker *home,
+                              const PeerHeartbeats *peer_heartbeats) {
     ReplicaLink *replicas = mem_zalloc(sizeof *replicas);
     LinkHandler handler = {.cookie = replicas,
                            .frame = on_frame,
@@ -413,7 +415,7 @@ ReplicaLink *replica_link_new(Cluster *cluster, Worker *home, const Pulses *puls
     *replicas = (ReplicaLink){
         .cluster = cluster,
         .home = home,
-        .pulses = pulses,
+        .peer_heartbeats = peer_heartbeats,
         .wire = {replicas, send, epoch, count_down, name, rtt_ns, has_bulk_lane, send_bulk},
         .dials.is_connecting = true};
     cluster_handle(cluster, FRAME_LOG_FIRST, FRAME_LOG_LAST, &handler);

@@ -4,13 +4,14 @@
 #pragma once
 
 #include "cluster/cluster.h"
-#include "cluster/pulses.h"
+#include "cluster/peer_heartbeats.h"
 #include "journal/raft/replica.h"
 
 typedef struct ReplicaLink ReplicaLink;
 
 /* Set-up, on each working worker, after cluster_new. */
-ReplicaLink *replica_link_new(Cluster *cluster, Worker *home, const Pulses *pulses);
+ReplicaLink *replica_link_new(Cluster *cluster, Worker *home,
+                              const PeerHeartbeats *peer_heartbeats);
 /* Then once, with those of all working workers in their order. */
 void replica_link_join(ReplicaLink *const *all, unsigned count);
 void replica_link_free(ReplicaLink *replicas); /* NULL-safe */

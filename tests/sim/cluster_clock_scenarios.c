@@ -101,7 +101,7 @@ static void leader_starts_with_a_wrong_clock(void) {
     cluster_finish();
 }
 
-/* Votes take other links and threads than pulses. */
+/* Votes take other links and threads than peer heartbeats. */
 static void votes_come_before_the_time(void) {
     begin_with_b_alone();
     fault_set_clock(a, DAY_S);

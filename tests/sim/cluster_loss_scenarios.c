@@ -68,7 +68,7 @@ static void copied_store_has_no_witness(void) {
     cluster_finish();
 }
 
-/* A has restarted too. Its pulses arrive, but its lanes bring nothing. */
+/* A has restarted too. Its peer heartbeats arrive, but its lanes bring nothing. */
 static void only_witness_is_slow(void) {
     forget_behind_c(fault_roll_back, FAILOVER_MS);
     fault_heal_all();

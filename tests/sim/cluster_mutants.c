@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "cluster/pulses.h"
+#include "cluster/peer_heartbeats.h"
 #include "cluster_damage.h"
 #include "cluster_retention.h"
 #include "cluster_transfers.h"
@@ -43,7 +43,7 @@ const ClusterMutant cluster_mutants[CLUSTER_MUTATIONS] = {
                                       "leader_freezes_in_a_confirmation"},
     [DELIVER_BEFORE_COMMIT] = {"deliver before the commit despite max_deliver",
                                "max_deliver_outlives_the_leader"},
-    [MISS_NO_PULSE] = {"never miss a server", "quiet_leader_dies"},
+    [MISS_NO_PEER_HEARTBEAT] = {"never miss a server", "quiet_leader_dies"},
     [SNAPSHOT_WITHOUT_REMOVALS] = {"fill without the list of removed messages",
                                    "snapshot_meets_entries"},
     [RESTORED_STORE_VOTES] = {"let a store that has forgotten vote", "restored_store_votes"},
@@ -267,9 +267,11 @@ Status mutant_witness_file_read(const char *dir, WitnessFile *out_file) {
     return status;
 }
 
-WRAP(pulses_epoch);
-uint64_t mutant_pulses_epoch(const Pulses *pulses, Slice name) {
-    return cluster_mutation == MISS_NO_PULSE ? 1 : real_pulses_epoch(pulses, name);
+WRAP(peer_heartbeats_epoch);
+uint64_t mutant_peer_heartbeats_epoch(const PeerHeartbeats *peer_heartbeats, Slice name) {
+    return cluster_mutation == MISS_NO_PEER_HEARTBEAT
+               ? 1
+               : real_peer_heartbeats_epoch(peer_heartbeats, name);
 }
 
 WRAP(cluster_clock_now_ns);

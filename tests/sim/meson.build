@@ -101,7 +101,7 @@ if has_clusters
     dependencies: [journal_dep, cmocka],
   )
   test('consensus_sim_test', consensus_sim_test, suite: 'sim')
-  mutated_calls = ['cluster_clock_hear', 'cluster_clock_now_ns', 'journal_confirm', 'pulses_epoch', 'replica_apply', 'replica_sendable', 'replica_cut', 'replica_diverged', 'replica_floor', 'replica_receive', 'replica_write_note', 'stream_snapshot_write', 'witness_file_read', 'witness_is_waiting', 'witness_load', 'witness_on_message']
+  mutated_calls = ['cluster_clock_hear', 'cluster_clock_now_ns', 'journal_confirm', 'peer_heartbeats_epoch', 'replica_apply', 'replica_sendable', 'replica_cut', 'replica_diverged', 'replica_floor', 'replica_receive', 'replica_write_note', 'stream_snapshot_write', 'witness_file_read', 'witness_is_waiting', 'witness_load', 'witness_on_message']
   mutated_calls += ['census_take', 'consumer_set_on_stored', 'group_health', 'health_visit', 'origin_check_admits', 'journal_is_behind', 'puback_send', 'retained_on_removed', 'stream_enforce_limits', 'stream_expire', 'stream_group_ops']
   mutated_calls += ['blob_fingerprint', 'catch_up_is_done', 'witness_has_dropped_block', 'serve_obstacles', 'stream_awaits_next_leader']
   mutated_calls += ['journal_lock_first', 'journal_note_commit', 'txn_on_applied', 'txn_on_overdue']

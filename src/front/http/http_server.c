@@ -244,7 +244,8 @@ static bool add_piece(HttpConn *http) {
     return http->indent.at == body.len;
 }
 
-/* The main worker also sends the pulses of a cluster, so a large page gets one piece a turn. */
+/* The main worker also sends the peer heartbeats of a cluster, so a large page gets one piece a
+ * turn. */
 static void on_piece_task(Task *task) {
     HttpConn *http = CONTAINER_OF(task, HttpConn, piece_task);
     if (!add_piece(http)) {

@@ -118,7 +118,8 @@ static bool is_idle(const Replica *replica) {
            has_epochs(replica->journal);
 }
 
-/* The catalog is never quiescent: its heartbeats show a worker that hangs while its server pulses.
+/* The catalog is never quiescent: its heartbeats show a worker that hangs while its server sends
+ * peer heartbeats.
  */
 static bool is_settled(const Replica *replica) {
     return replica->group->id != 0 && is_idle(replica);
