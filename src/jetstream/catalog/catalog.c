@@ -247,7 +247,7 @@ Stream *catalog_make_stream(Catalog *catalog, const Asset *asset) {
     Stream *stream = catalog_make_empty_stream(catalog, asset);
     if (own)
         stream_replicate(stream);
-    if (replica_life(own) > 1)
+    if (replica_incarnation(own) > 1)
         stream->group.awaited_replica = own;
     return stream;
 }

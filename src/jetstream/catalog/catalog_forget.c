@@ -45,8 +45,8 @@ static bool needs_roster(const Catalog *catalog, uint32_t group) {
     if (!asset || !catalog_is_here(catalog, asset))
         return false;
     const Stream *stream = catalog_stream_of(catalog, group);
-    return !stream ||
-           (replica_life(catalog_own_replica(catalog, asset)) == 1 && !stream->group.index_loaded);
+    return !stream || (replica_incarnation(catalog_own_replica(catalog, asset)) == 1 &&
+                       !stream->group.index_loaded);
 }
 
 void catalog_forget_rosters(const Catalog *catalog) {

@@ -69,7 +69,8 @@ uint32_t assignment_newcomer(const Assignment *assignment) {
     if (assignment->change == CHANGE_NONE || assignment->count == 0)
         return 0;
     const size_t last = assignment->count - 1u;
-    return replica_life(assignment->replicas[last]) > 1 && !(assignment->marks[last] & MARK_LEAVING)
+    return replica_incarnation(assignment->replicas[last]) > 1 &&
+                   !(assignment->marks[last] & MARK_LEAVING)
                ? replica_server(assignment->replicas[last])
                : 0;
 }

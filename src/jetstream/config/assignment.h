@@ -17,15 +17,15 @@ enum {
     ASSIGNED_MAX = 16,
 };
 
-/* A replica's id is the number of its server and its life: 1 for the replicas that a stream was
- * created with, else one more than the epoch that added it. */
-static inline uint64_t replica_of(uint32_t server, uint32_t life) {
-    return (uint64_t)server << 32 | life;
+/* A replica's id is the number of its server and its incarnation: 1 for the replicas that a stream
+ * was created with, else one more than the epoch that added it. */
+static inline uint64_t replica_of(uint32_t server, uint32_t incarnation) {
+    return (uint64_t)server << 32 | incarnation;
 }
 static inline uint32_t replica_server(uint64_t replica) {
     return (uint32_t)(replica >> 32);
 }
-static inline uint32_t replica_life(uint64_t replica) {
+static inline uint32_t replica_incarnation(uint64_t replica) {
     return (uint32_t)replica;
 }
 

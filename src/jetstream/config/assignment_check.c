@@ -51,7 +51,7 @@ static const char *check_transition(const Assignment *old, const Assignment *nex
             return "a replica is dropped that was not leaving";
     for (int i = 0; i < next->count; i++) {
         const int before = position_of(old, next->replicas[i]);
-        if (before < 0 && replica_life(next->replicas[i]) != next->epoch + 1)
+        if (before < 0 && replica_incarnation(next->replicas[i]) != next->epoch + 1)
             return "a new replica has the id of another epoch";
         if (before < 0)
             continue;

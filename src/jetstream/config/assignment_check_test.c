@@ -16,9 +16,9 @@ static Assignment parse(const char *text, uint32_t epoch) {
     Assignment one = {.epoch = epoch, .change = CHANGE_REPLACE};
 
     for (const char *at = text; *at; at++) {
-        const uint32_t life = at > text && at[-1] == '+' ? EPOCH + 2 : 1;
+        const uint32_t incarnation = at > text && at[-1] == '+' ? EPOCH + 2 : 1;
         if (*at >= '0' && *at <= '9')
-            one.replicas[one.count++] = replica_of((uint32_t)(*at - '0'), life);
+            one.replicas[one.count++] = replica_of((uint32_t)(*at - '0'), incarnation);
         else if (one.count && strchr(marks, *at))
             one.marks[one.count - 1] |= (uint8_t)(1u << (strchr(marks, *at) - marks));
         else if (*at == '.')

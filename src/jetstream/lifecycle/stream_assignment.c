@@ -25,7 +25,7 @@ static void begin_replica(Stream *stream, const Assignment *assignment, uint64_t
     ReplicaSetup setup = {.replica = own,
                           .members = {members, 0},
                           .is_repeat = is_start,
-                          .is_later = replica_life(own) > 1};
+                          .is_later = replica_incarnation(own) > 1};
     bool is_seed = assignment_marks(assignment, own) & MARK_SEED;
     /* A backup from the time when the stream had one replica. */
     bool is_outdated = assignment->epoch > 0 && !is_seed && stream->group.index_last > 0;
@@ -138,7 +138,8 @@ static void force(Stream *stream) {
         return;
     for (size_t i = 0; i < assigned->assignment.count; i++) /* only former read replicas are left */
         if (!(assigned->assignment.marks[i] & MARK_LOST) &&
-            replica_life(assigned->assignment.replicas[i]) <= assigned->assignment.rescue_epoch)
+            replica_incarnation(assigned->assignment.replicas[i]) <=
+                assigned->assignment.rescue_epoch)
             kept[alone.kept.count++] = (ConsensusMember){assigned->assignment.replicas[i], true};
     if (journal_force_members(&stream->group, &alone) == OK)
         assigned->forced_ns = now_ns;
@@ -160,7 +161,8 @@ static void await_checkpoint(Stream *stream) {
 
 bool stream_has_replaced_replica(const Stream *stream) {
     return stream->assigned && stream->group.replica &&
-           replica_life(journal_replica(&stream->group)) < replica_life(stream->assigned->own);
+           replica_incarnation(journal_replica(&stream->group)) <
+               replica_incarnation(stream->assigned->own);
 }
 
 void stream_assignment_tick(Stream *stream) {
@@ -202,7 +204,7 @@ bool stream_replica_is_surplus(const Assignment *assignment, uint64_t replica) {
         older += !(assignment->marks[i] & MARK_LOST);
     for (size_t i = 0; i < assignment->count; i++)
         staying += !(assignment->marks[i] & MARK_LEAVING);
-    return replica_life(replica) > 1 && older >= staying;
+    return replica_incarnation(replica) > 1 && older >= staying;
 }
 
 static void on_surplus_timer(Timer *timer) {
@@ -263,8 +265,8 @@ bool stream_accepts(const JournalGroup *group, uint64_t from) {
         return true;
     const Assignment *assignment = &assigned->assignment;
     return assignment->rescue != RESCUE_FROZEN &&
-           (replica_life(from) > assignment->rescue_epoch ||
-            replica_life(assigned->own) > assignment->rescue_epoch ||
+           (replica_incarnation(from) > assignment->rescue_epoch ||
+            replica_incarnation(assigned->own) > assignment->rescue_epoch ||
             !(assignment_marks(assignment, from) & MARK_LOST));
 }
 

@@ -48,8 +48,8 @@ Removal removal_of_snapshot(Slice account, const JournalGroup *catalog) {
  * meta group takes an epoch back. */
 Removal removal_of_assignment(Slice account, const Assignment *before, const Assignment *next,
                               uint64_t own) {
-    bool was_given_up =
-        assignment_marks(before, own) & MARK_ABANDONED && before->rescue_epoch >= replica_life(own);
+    bool was_given_up = assignment_marks(before, own) & MARK_ABANDONED &&
+                        before->rescue_epoch >= replica_incarnation(own);
     bool has_missed_rescue =
         next->rescue_epoch != before->rescue_epoch || next->epoch <= before->epoch;
     if (!was_given_up && !has_missed_rescue)

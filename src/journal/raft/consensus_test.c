@@ -318,7 +318,7 @@ static void what_no_replica_sends_is_refused(void **state) {
     message.type = CONSENSUS_APPEND;
     message.count = 3; /* and no entries */
     assert_int_equal(consensus_receive(consensus, &message), ERR_SYNTAX);
-    message.to = SELF + 1; /* of another life */
+    message.to = SELF + 1; /* of another incarnation */
     message.type = CONSENSUS_HEARTBEAT;
     assert_int_equal(consensus_receive(consensus, &message), OK);
     assert_int_equal(pump(consensus), 0);

@@ -155,7 +155,7 @@ Fault fault_of_replica(const Holder *holder, const Asset *asset, size_t at) {
         fault = FAULT_NONE;
     /* Its server may not even have made it yet. */
     bool is_added = assignment->change != CHANGE_NONE &&
-                    replica_life(assignment->replicas[at]) > assignment->epoch;
+                    replica_incarnation(assignment->replicas[at]) > assignment->epoch;
     return is_added && !fault ? FAULT_CATCHING_UP : fault;
 }
 

@@ -95,7 +95,7 @@ static void judge_stream(const Inspection *all, const Domains *domains, const As
         const uint32_t server = replica_server(assignment->replicas[i]);
         const Holder *holder = holder_of(all, server);
         const bool is_new = assignment->change != CHANGE_NONE &&
-                            replica_life(assignment->replicas[i]) > assignment->epoch;
+                            replica_incarnation(assignment->replicas[i]) > assignment->epoch;
         const bool votes = !assignment_is_read(assignment, i) && !is_new;
         const Fault fault = holder ? fault_of_replica(holder, asset, i) : FAULT_OFFLINE;
         /* A leader has everything, whatever its disk does now. */

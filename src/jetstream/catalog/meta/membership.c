@@ -169,7 +169,7 @@ void membership_update(Catalog *catalog) {
     MembershipWait *wait = catalog->cluster->membership_wait;
     const JournalGroup *group = &catalog->group;
     const bool awaits_snapshot =
-        replica_life(journal_replica(group)) > 1 && group->index_applied == 0;
+        replica_incarnation(journal_replica(group)) > 1 && group->index_applied == 0;
 
     if (catalog_is_removed(catalog))
         return;

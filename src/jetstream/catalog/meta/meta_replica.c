@@ -27,7 +27,7 @@ MemberStatus meta_replica_status(const Catalog *catalog) {
         .level = cluster_level_offered(catalog),
         .has_leader = journal_leader(group) != 0,
         .is_damaged = journal_is_damaged(group),
-        .meta_replica = replica_life(journal_replica(group)),
+        .meta_replica = replica_incarnation(journal_replica(group)),
         .meta_replica_request = catalog->meta_replica.request,
         .term = journal_term(group),
         .last_term = last.term,
@@ -37,7 +37,7 @@ MemberStatus meta_replica_status(const Catalog *catalog) {
 
 bool meta_replica_accepts(const JournalGroup *group, uint64_t from) {
     const Member *member = members_find(((const Catalog *)group)->members, replica_server(from));
-    return !member || (replica_life(from) >= member->meta_replica &&
+    return !member || (replica_incarnation(from) >= member->meta_replica &&
                        !atomic_count_get(&member->server->is_refused));
 }
 
@@ -153,7 +153,7 @@ static void take_meta_replica(Catalog *catalog, uint64_t replica) {
     catalog->meta_replica.request = 0;
     if (status == OK)
         LOG_INFO("JetStream has a new replica of the meta group", "incarnation=%u",
-                 replica_life(replica));
+                 replica_incarnation(replica));
     else
         LOG_ERR("JetStream cannot be part of a cluster:", "%s", status_text(status));
 }

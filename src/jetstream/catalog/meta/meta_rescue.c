@@ -63,7 +63,7 @@ static Voters count_voters(const Catalog *catalog) {
             continue;
         voters.all++;
         if (is_present(catalog, member) &&
-            member->status.meta_replica == replica_life(meta_replicas[i].replica)) {
+            member->status.meta_replica == replica_incarnation(meta_replicas[i].replica)) {
             voters.present++;
             voters.healthy += !member->status.is_damaged;
         } else if (is_renewed(catalog, member)) {

@@ -27,7 +27,8 @@ static uint32_t server_at(const Assignment *assignment, int at) {
 }
 
 static bool is_added(const Assignment *assignment, int at) {
-    return !(assignment->marks[at] & MARK_LEAVING) && replica_life(assignment->replicas[at]) > 1;
+    return !(assignment->marks[at] & MARK_LEAVING) &&
+           replica_incarnation(assignment->replicas[at]) > 1;
 }
 
 /* ---- which replicas are new ---- */
