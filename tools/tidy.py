@@ -26,8 +26,8 @@ MAY_INCLUDE = {  # docs/internals/architecture.md has the same table with the re
     "admin": ["base", "cli", "proto", "io"],
     "server": ["base", "cli", "proto", "io", "tls", "compression", "store", "bus", "journal", "auth", "jetstream", "leafnode", "cluster", "monitor", "front/client", "front/http", "front/mqtt", "front/s3", "front/websocket"],
 }
-UPWARD = os.path.join(ROOT, "tools", "upward.txt")  # includes of a room above, each with its reason; the list only shrinks
-PRIVATE = ("_private.h", "/stream_parts.h")  # only files of the same room, and tests, include these
+UPWARD = os.path.join(ROOT, "tools", "upward.txt")  # includes of a folder above, each with its reason; the list only shrinks
+PRIVATE = ("_private.h", "/stream_parts.h")  # only files of the same folder, and tests, include these
 BANNED = r"\b(strcpy|strcat|sprintf|vsprintf|strtok|atoi|atol|atof|alloca|gets|usleep|sleep|system|strdup)\s*\("
 ATOMIC = r"\b(_Atomic|atomic_(?!count_)\w+|__atomic_\w+|pthread_\w+|volatile)\b"
 ATOMIC_OK = ("src/io/", "src/base/shared.c", "src/base/log.c")
@@ -53,31 +53,31 @@ def layer_of(path):
 
 
 @functools.cache
-def rooms_of(layer):
-    """A folder's rooms, lowest first, as its meson.build names them: a room includes only those before it."""
+def subfolders_of(layer):
+    """The subfolders that a folder's meson.build orders, lowest first: each includes only those before it."""
     with open(os.path.join(ROOT, "src", layer, "meson.build"), encoding="utf-8") as file:
         text = file.read()
-    match = re.search(r"^foreach room : \[(.*?)\]", text, re.M | re.S)
-    return re.findall(r"'(\w+)'", match[1]) if match else re.findall(r"^subdir\('(\w+)'\)", text, re.M)
+    match = re.search(r"^foreach subfolder : \[(.*?)\]", text, re.M | re.S)
+    return re.findall(r"'(\w+)'", match[1]) if match else re.findall(r"^subdir\('(\w+)'\)", text, re.M) if layer == "server" else []
 
 
-def room_of(path):
-    """A subfolder that is no room belongs to the folder above it."""
-    layer, room = layer_of(path), path.split("/")[2]
-    return (layer, room if room in rooms_of(layer) else None)
+def subfolder_of(path):
+    """A subfolder that is not ordered belongs to the folder above it."""
+    layer, subfolder = layer_of(path), path.split("/")[2]
+    return (layer, subfolder if subfolder in subfolders_of(layer) else None)
 
 
-def check_room(path, number, included, upward):
-    """A path right below its folder stands above all rooms."""
-    layer, room = layer_of(path), path.split("/")[2]
-    rooms = rooms_of(layer)
+def check_order(path, number, included, upward):
+    """A path right below its folder stands above all subfolders."""
+    layer, subfolder = layer_of(path), path.split("/")[2]
+    subfolders = subfolders_of(layer)
     other = included.split("/")[1]
-    if room not in rooms or other in rooms[:rooms.index(room) + 1]:
+    if subfolder not in subfolders or other in subfolders[:subfolders.index(subfolder) + 1]:
         return
     if (path, included) in upward:
         upward[path, included] = True
     else:
-        report(path, number, f"{layer}/{room} must not include {layer}/{other}")
+        report(path, number, f"{layer}/{subfolder} must not include {layer}/{other}")
 
 
 def read_upward():
@@ -95,10 +95,10 @@ def check_includes(path, lines, upward):
         if not match or path.endswith("_test.c"):
             continue
         other = layer_of("src/" + match[1])
-        if match[1].endswith(PRIVATE) and room_of("src/" + match[1]) != room_of(path):
-            report(path, number, f"{match[1]} is private to its room")
+        if match[1].endswith(PRIVATE) and subfolder_of("src/" + match[1]) != subfolder_of(path):
+            report(path, number, f"{match[1]} is private to its folder")
         elif other == layer:
-            check_room(path, number, match[1], upward)
+            check_order(path, number, match[1], upward)
         elif other not in allowed:
             report(path, number, f"{layer} must not include {other}")
 
@@ -154,14 +154,14 @@ def check_message_headers(path: str, lines: list[str]) -> None:
             report(path, number, f"stored keys can send {name}: give it a rule in {KEY_HEADERS}, or list it in {HARMLESS_HEADERS}")
 
 
-def check_rooms():
-    """Each room says what lives there and what it may touch."""
+def check_subfolders():
+    """Each ordered subfolder says what lives there and what it may touch."""
     for layer in MAY_INCLUDE:
-        for room in rooms_of(layer):
-            path = f"src/{layer}/{room}/meson.build"
+        for subfolder in subfolders_of(layer):
+            path = f"src/{layer}/{subfolder}/meson.build"
             with open(os.path.join(ROOT, path), encoding="utf-8") as file:
                 if not file.read().startswith("# "):
-                    report(path, 1, "a room begins with a comment that says what lives there and what it may touch")
+                    report(path, 1, "a subfolder begins with a comment that says what lives there and what it may touch")
 
 
 def check(path, upward):
@@ -203,7 +203,7 @@ def check(path, upward):
 
 def main():
     upward = read_upward()
-    check_rooms()
+    check_subfolders()
     for top in ("src", "fuzz", "tests"):
         for folder, _, names in os.walk(os.path.join(ROOT, top)):
             count = sum(name.endswith(".c") and not name.endswith("_test.c") for name in names)

@@ -1,8 +1,8 @@
-# Streams, consumers and their API. One library; each room (folder) adds its files, lowest first.
+# Streams, consumers and their API. One library; each subfolder adds its files, lowest first.
 jetstream_sources = []
 jetstream_tests = [] # of one module
 world_tests = []     # with all of JetStream around them: tests/rig builds them
-foreach room : [
+foreach subfolder : [
   'index',
   'config',
   'call',
@@ -22,7 +22,7 @@ foreach room : [
   'start',
   'takeover',
 ]
-  subdir(room)
+  subdir(subfolder)
 endforeach
 jetstream_lib = static_library('jetstream', jetstream_sources, include_directories: inc, dependencies: [journal_dep, bus_dep])
 jetstream_dep = declare_dependency(link_with: jetstream_lib, include_directories: inc, dependencies: [journal_dep, bus_dep])

@@ -1,8 +1,8 @@
-# One library; each room (folder) adds its files, lowest first.
+# One library; each subfolder adds its files, lowest first.
 store_sources = []
 store_tests = []
-foreach room : ['format', 'repair', 'log', 'index_file', 'scrub', 'tool']
-  subdir(room)
+foreach subfolder : ['format', 'repair', 'log', 'index_file', 'scrub', 'tool']
+  subdir(subfolder)
 endforeach
 store_lib = static_library('store', store_sources, include_directories: inc, dependencies: [base_dep, proto_dep, io_dep])
 store_dep = declare_dependency(link_with: store_lib, include_directories: inc, dependencies: [base_dep, proto_dep, io_dep])

@@ -1,5 +1,5 @@
 # A stream's life: made, started, changed by each entry of its group, kept in checkpoints, deleted.
-# Hands each entry to the room that it concerns. May include archive/ and what is below it.
+# Hands each entry to the folder that it concerns. May include archive/ and what is below it.
 jetstream_sources += files(
   'read_replica_view.c',
   'restored_stream.c',

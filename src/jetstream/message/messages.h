@@ -1,4 +1,4 @@
-/* Messages: what the rooms that store messages need of those that read them. */
+/* Messages: what the folders that store messages need of those that read them. */
 #pragma once
 
 #include "jetstream/message/stream_read.h"

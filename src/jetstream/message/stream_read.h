@@ -85,7 +85,7 @@ struct Stream {
     /* A block of its index files cannot be read, nor reconstructed. */
     void (*on_index_lost)(Stream *stream);
 
-    /* What each room has of it; opened there only. */
+    /* What each folder has of it; opened there only. */
     struct Messages *messages;            /* message/ */
     struct MatchScan *scan;               /* likewise; NULL: none is under way */
     struct ConsumerSet *consumers;        /* consumer/: what entries tell */

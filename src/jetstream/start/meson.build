@@ -1,5 +1,5 @@
 # Opens the store, recovers what is in it and gives each worker its part; closes all of it. May
-# include every room but takeover/.
+# include every folder but takeover/.
 jetstream_sources += files(
   'jetstream.c',
 )

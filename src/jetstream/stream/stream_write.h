@@ -1,4 +1,4 @@
-/* How messages come into a stream, and go: what the files of stream/ and the rooms above it call.
+/* How messages come into a stream, and go: what the files of stream/ and the folders above it call.
  *
  * The stream decides on a message, stores it, and tells its publisher and consumers. All of it
  * happens when its entry is applied, from the state alone, so that recovery does the same. */

@@ -1,5 +1,5 @@
 # Takes over the streams and consumers of a store directory of nats-server, whose files it reads.
-# May include all rooms.
+# May include all folders.
 jetstream_sources += files(
   'cluster_takeover.c',
   'cluster_takeover_late.c',

@@ -1,4 +1,4 @@
-/* What the files of the log share. Private to this room.
+/* What the files of the log share. Private to this folder.
  *
  * After log_start everything here belongs to the log thread, except the counters, and what the
  * helper thread gets by mail. With sync_interval it belongs to whoever holds the try_lock: the log

@@ -1,4 +1,4 @@
-/* What the files of a LogReader share. All of it belongs to one worker. Private to this room. */
+/* What the files of a LogReader share. All of it belongs to one worker. Private to this folder. */
 #pragma once
 
 #include "base/list.h"

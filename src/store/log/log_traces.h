@@ -54,7 +54,7 @@ void log_traces_save(Log *log, Buf *out);
 /* ERR_CORRUPT. */
 MUST_CHECK Status log_traces_load(Log *log, Slice saved);
 
-/* --- private to this room --- */
+/* --- private to this folder --- */
 
 typedef struct LogTraces LogTraces;
 LogTraces *log_traces_new(void);

@@ -4,7 +4,7 @@
  * twice as long. While the log grows slowly, the helper fills a new segment with zeros, and few
  * commits meet that burst. A log that grows fast would often wait behind it, so there a new segment
  * is only allocated. A small block now and then brings the zeros for the next ones; large blocks
- * need none. Private to this room. */
+ * need none. Private to this folder. */
 #pragma once
 
 #include "io/disk.h"

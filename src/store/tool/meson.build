@@ -1,5 +1,5 @@
 # What is done with a whole store from the command line, also while a server uses it: backup,
-# restore, check. May include every other room of store/.
+# restore, check. May include every other folder of store/.
 store_sources += files(
   'backup.c',
   'backup_mark.c',

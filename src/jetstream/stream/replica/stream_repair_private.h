@@ -1,4 +1,4 @@
-/* What the files of a stream's repair share. Private to this room. */
+/* What the files of a stream's repair share. Private to this folder. */
 #pragma once
 
 #include "jetstream/message/moved_entry.h"
