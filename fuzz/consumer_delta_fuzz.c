@@ -1,8 +1,8 @@
 /* Any bytes may be given as a consumer's deltas or as the body of a pull request. What is read as
  * deltas is written and read again alike. */
 #include "base/assert.h"
-#include "jetstream/consumer/consumer_delta.h"
-#include "jetstream/consumer/pull_request.h"
+#include "stream/consumer/consumer_delta.h"
+#include "stream/consumer/pull_request.h"
 
 enum { OPS_MAX = 10000 };
 

@@ -5,8 +5,8 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
-#include "jetstream/message/frame_entry.h"
 #include "proto/lz4_block.h"
+#include "stream/message/frame_entry.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len);
 

@@ -1,6 +1,6 @@
 /* Any bytes may be a chunk of messages from another replica. What is read is written the same. */
 #include "base/assert.h"
-#include "jetstream/message/moved_entry.h"
+#include "stream/message/moved_entry.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len);
 

@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <stddef.h>
 
-#include "jetstream/config/bucket_policy.h"
+#include "stream/config/bucket_policy.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

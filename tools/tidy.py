@@ -13,18 +13,19 @@ MAY_INCLUDE = {  # docs/internals/architecture.md has the same table with the re
     "bus": ["base", "proto", "io"],
     "journal": ["base", "proto", "io", "store"],
     "auth": ["base", "proto", "io", "tls", "bus"],
-    "jetstream": ["base", "proto", "io", "store", "bus", "journal"],
-    "leafnode": ["base", "proto", "io", "tls", "compression", "store", "bus", "journal", "auth", "jetstream"],
-    "cluster": ["base", "proto", "io", "tls", "compression", "store", "bus", "journal", "auth", "jetstream"],
-    "monitor": ["base", "proto", "io", "tls", "store", "bus", "journal", "auth", "jetstream", "leafnode", "cluster"],
-    "front/client": ["base", "proto", "io", "tls", "bus", "auth", "store", "journal", "jetstream", "leafnode", "cluster", "monitor"],
-    "front/http": ["base", "proto", "io", "tls", "bus", "auth", "store", "journal", "jetstream", "monitor"],
-    "front/mqtt": ["base", "proto", "io", "bus", "auth", "jetstream", "front/client"],
-    "front/s3": ["base", "proto", "io", "tls", "bus", "auth", "store", "journal", "jetstream", "monitor", "front/client", "front/http"],
+    "stream": ["base", "proto", "io", "store", "bus", "journal"],
+    "jetstream": ["base", "proto", "io", "store", "bus", "journal", "stream"],
+    "leafnode": ["base", "proto", "io", "tls", "compression", "store", "bus", "journal", "auth", "stream", "jetstream"],
+    "cluster": ["base", "proto", "io", "tls", "compression", "store", "bus", "journal", "auth", "stream", "jetstream"],
+    "monitor": ["base", "proto", "io", "tls", "store", "bus", "journal", "auth", "stream", "jetstream", "leafnode", "cluster"],
+    "front/client": ["base", "proto", "io", "tls", "bus", "auth", "store", "journal", "stream", "jetstream", "leafnode", "cluster", "monitor"],
+    "front/http": ["base", "proto", "io", "tls", "bus", "auth", "store", "journal", "stream", "jetstream", "monitor"],
+    "front/mqtt": ["base", "proto", "io", "bus", "auth", "stream", "jetstream", "front/client"],
+    "front/s3": ["base", "proto", "io", "tls", "bus", "auth", "store", "journal", "stream", "jetstream", "monitor", "front/client", "front/http"],
     "front/websocket": ["base", "proto", "io", "tls"],
     "cli": ["base"],
     "admin": ["base", "cli", "proto", "io"],
-    "server": ["base", "cli", "proto", "io", "tls", "compression", "store", "bus", "journal", "auth", "jetstream", "leafnode", "cluster", "monitor", "front/client", "front/http", "front/mqtt", "front/s3", "front/websocket"],
+    "server": ["base", "cli", "proto", "io", "tls", "compression", "store", "bus", "journal", "auth", "stream", "jetstream", "leafnode", "cluster", "monitor", "front/client", "front/http", "front/mqtt", "front/s3", "front/websocket"],
 }
 UPWARD = os.path.join(ROOT, "tools", "upward.txt")  # includes of a folder above, each with its reason; the list only shrinks
 PRIVATE = ("_private.h", "/stream_parts.h")  # only files of the same folder, and tests, include these
@@ -67,17 +68,14 @@ def subfolder_of(path):
     return (layer, subfolder if subfolder in subfolders_of(layer) else None)
 
 
-def check_order(path, number, included, upward):
+def check_order(path, number, included):
     """A path right below its folder stands above all subfolders."""
     layer, subfolder = layer_of(path), path.split("/")[2]
     subfolders = subfolders_of(layer)
     other = included.split("/")[1]
     if subfolder not in subfolders or other in subfolders[:subfolders.index(subfolder) + 1]:
         return
-    if (path, included) in upward:
-        upward[path, included] = True
-    else:
-        report(path, number, f"{layer}/{subfolder} must not include {layer}/{other}")
+    report(path, number, f"{layer}/{subfolder} must not include {layer}/{other}")
 
 
 def read_upward():
@@ -97,8 +95,10 @@ def check_includes(path, lines, upward):
         other = layer_of("src/" + match[1])
         if match[1].endswith(PRIVATE) and subfolder_of("src/" + match[1]) != subfolder_of(path):
             report(path, number, f"{match[1]} is private to its folder")
+        elif (path, match[1]) in upward:
+            upward[path, match[1]] = True
         elif other == layer:
-            check_order(path, number, match[1], upward)
+            check_order(path, number, match[1])
         elif other not in allowed:
             report(path, number, f"{layer} must not include {other}")
 
@@ -142,7 +142,7 @@ def judged_headers() -> set[str]:
         with open(os.path.join(ROOT, path), encoding="utf-8") as file:
             return file.read()
 
-    rules, restrictions = read(KEY_HEADERS), re.findall(r'#define (\w+) +LIT\("(.*?)"', read("src/jetstream/call/restriction.h"))
+    rules, restrictions = read(KEY_HEADERS), re.findall(r'#define (\w+) +LIT\("(.*?)"', read("src/stream/call/restriction.h"))
     return {*re.findall(r'\{LIT\("(.*?)"\), [A-Z]', rules), *(name for macro, name in restrictions if f"{{{macro}, " in rules),
             *re.sub(r"#.*", "", read(HARMLESS_HEADERS)).split()}
 

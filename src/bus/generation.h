@@ -3,7 +3,7 @@
  * is published, and keeps it on its way to other workers and servers. So a publisher's messages
  * never go back in generation, and two servers that get the same message see the same number.
  *
- * The two leaders of a stream that steps down share its publishes by that (stream/handoff.h). */
+ * The two leaders of a stream that steps down share its publishes by that (write/handoff.h). */
 #pragma once
 
 #include "bus/bus.h"

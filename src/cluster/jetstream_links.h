@@ -4,8 +4,8 @@
 
 #include "cluster/cluster.h"
 #include "io/worker.h"
-#include "jetstream/call/remote_request.h"
-#include "jetstream/config/jetstream_options.h"
+#include "stream/call/remote_request.h"
+#include "stream/config/jetstream_options.h"
 
 typedef struct JetStreamLinkSet JetStreamLinkSet;
 

@@ -13,8 +13,8 @@
  */
 #include "cluster/peer_private.h"
 #include "io/memory_share.h"
-#include "jetstream/call/jetstream_root.h"
-#include "jetstream/index/prefix_filter.h"
+#include "stream/call/jetstream_root.h"
+#include "stream/index/prefix_filter.h"
 
 static size_t find(const PeerSubjects *subjects, Slice subject) {
     size_t at = 0;

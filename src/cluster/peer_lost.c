@@ -2,7 +2,7 @@
  * first messages may acknowledge writes or deliver messages that those streams no longer have, so
  * they are dropped. It asks to join again only after it has stopped its streams. */
 #include "cluster/peer_private.h"
-#include "jetstream/call/jetstream_root.h"
+#include "stream/call/jetstream_root.h"
 
 /* It has heard by then, even if it cannot join: the meta group may have no leader. */
 #define DROP_NS_MAX ((uint64_t)5 * NS_PER_S)

@@ -7,10 +7,10 @@
 #include "bus/trace_report.h"
 #include "cluster/peer_private.h"
 #include "jetstream/api/api.h"
-#include "jetstream/call/remote_reads.h"
 #include "jetstream/catalog/route/commit_relay.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
+#include "stream/call/remote_reads.h"
 
 static void forward(Port *port, const Forwarding *forwarding);
 static const char *objection(Port *port, Slice to, const Message *message, const Port *from);

@@ -5,8 +5,8 @@
 #include "cluster/cluster.h"
 #include "cluster/peer_heartbeats.h"
 #include "io/atomic_count.h"
-#include "jetstream/call/cluster_clock.h"
-#include "jetstream/call/remote_request.h"
+#include "stream/call/cluster_clock.h"
+#include "stream/call/remote_request.h"
 
 typedef struct RemoteCalls RemoteCalls;
 

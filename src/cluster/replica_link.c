@@ -9,11 +9,11 @@
 #include "base/mem.h"
 #include "cluster/cluster.h"
 #include "io/wake.h"
-#include "jetstream/call/jetstream_root.h"
 #include "jetstream/catalog/meta/members.h"
 #include "jetstream/catalog/route/commit_relay.h"
-#include "jetstream/lifecycle/stream_assignment.h"
-#include "jetstream/message/stream_read.h"
+#include "stream/call/jetstream_root.h"
+#include "stream/lifecycle/stream_assignment.h"
+#include "stream/message/stream_read.h"
 
 enum { FRAME_REPLICA = FRAME_LOG_FIRST };
 

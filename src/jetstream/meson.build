@@ -1,20 +1,5 @@
 # Streams, consumers and their API. One library; each subfolder adds its files, lowest first.
-jetstream_sources = []
-jetstream_tests = [] # of one module
-world_tests = []     # with all of JetStream around them: tests/rig builds them
 foreach subfolder : [
-  'index',
-  'config',
-  'call',
-  'client',
-  'message',
-  'consumer',
-  'blob',
-  'stream',
-  'compact',
-  'source',
-  'archive',
-  'lifecycle',
   'catalog',
   'object',
   'extension',

@@ -4,8 +4,8 @@
  * remembers the subjects that were sent ahead of it. */
 #include "base/arith.h"
 #include "io/chore.h"
-#include "jetstream/call/account_hash.h"
 #include "leafnode/leaf_demand.h"
+#include "stream/call/account_hash.h"
 
 /* Sending a line costs the turn's budget as much as so many deliveries. */
 enum { LINE_DELIVERIES = 4 };

@@ -10,9 +10,9 @@
  * own super-cluster connects again under the shared name. One without JetStream does not know the
  * id, and follows the other servers of its cluster. */
 #include "base/hash.h"
-#include "jetstream/call/jetstream_root.h"
 #include "leafnode/leaf_private.h"
 #include "proto/subject.h"
+#include "stream/call/jetstream_root.h"
 
 /* While the id is not known. */
 #define LOOK_NS ((uint64_t)200 * NS_PER_MS)

@@ -2,16 +2,12 @@
 #include "base/mem.h"
 #include "cluster/cluster.h"
 #include "cluster/duplicate_name.h"
-#include "jetstream/call/group_view.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/catalog/health/archive_watch.h"
 #include "jetstream/catalog/health/diagnosis_text.h"
 #include "jetstream/catalog/health/health.h"
 #include "jetstream/catalog/health/settled_check.h"
 #include "jetstream/catalog/meta/membership.h"
-#include "jetstream/consumer/hosting.h"
-#include "jetstream/lifecycle/read_replica_view.h"
-#include "jetstream/stream/usage.h"
 #include "journal/maintenance/scrubber.h"
 #include "journal/progress.h"
 #include "journal/store_memory.h"
@@ -22,6 +18,10 @@
 #include "monitor/monitor_pages.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
+#include "stream/call/group_view.h"
+#include "stream/consumer/hosting.h"
+#include "stream/lifecycle/read_replica_view.h"
+#include "stream/write/usage.h"
 
 /* Streams that the answer names as not ready. */
 enum { NAMES_MAX = 16 };

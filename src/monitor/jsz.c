@@ -3,9 +3,6 @@
 #include "base/sort.h"
 #include "base/vec.h"
 #include "jetstream/catalog/meta/meta_view.h"
-#include "jetstream/consumer/consumer_set.h"
-#include "jetstream/lifecycle/stream.h"
-#include "jetstream/source/source.h"
 #include "journal/maintenance/erase.h"
 #include "journal/maintenance/scrubber.h"
 #include "journal/progress.h"
@@ -16,6 +13,9 @@
 #include "proto/json.h"
 #include "proto/json_members.h"
 #include "store/log/blob_table.h"
+#include "stream/consumer/consumer_set.h"
+#include "stream/lifecycle/stream.h"
+#include "stream/source/source.h"
 
 enum { JOINED_BYTES_PER_STEP = 512 * 1024 };
 

@@ -8,14 +8,14 @@
 
 #include <cmocka.h>
 
-#include "jetstream/consumer/consumer_set.h"
-#include "jetstream/stream/stream_state_info.h"
 #include "monitor/metrics.h"
 #include "monitor/monitor.h"
 #include "monitor/monitor_pages.h"
 #include "proto/json.h"
 #include "rig/world.h"
 #include "rig/wrap.h"
+#include "stream/consumer/consumer_set.h"
+#include "stream/write/stream_state_info.h"
 
 enum { CONSUMERS = 4000, MOST_PER_TURN = 300, MOST_BYTES_PER_TURN = 700 * 1024 };
 

@@ -7,7 +7,6 @@
 #include "base/mem.h"
 #include "base/vec.h"
 #include "jetstream/catalog/health/settled_check.h"
-#include "jetstream/lifecycle/stream.h"
 #include "journal/progress.h"
 #include "journal/store_space.h"
 #include "monitor/gather.h"
@@ -18,6 +17,7 @@
 #include "monitor/metrics_store.h"
 #include "monitor/metrics_text.h"
 #include "monitor/verdict.h"
+#include "stream/lifecycle/stream.h"
 
 /* Streams and consumers on a page, each, unless it is asked for more. */
 enum { ASSETS_DEFAULT = 1000 };

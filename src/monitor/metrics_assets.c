@@ -4,12 +4,12 @@
 
 #include "base/mem.h"
 #include "base/sort.h"
-#include "jetstream/call/group_view.h"
-#include "jetstream/consumer/hosting.h"
-#include "jetstream/lifecycle/read_replica_view.h"
-#include "jetstream/source/source.h"
 #include "monitor/metrics_text.h"
 #include "proto/json.h"
+#include "stream/call/group_view.h"
+#include "stream/consumer/hosting.h"
+#include "stream/lifecycle/read_replica_view.h"
+#include "stream/source/source.h"
 
 enum { VALUES_MAX = 11 };
 enum { OF_STREAM, OF_MIRROR, OF_SOURCE, OF_CONSUMER, KINDS };

@@ -2,10 +2,10 @@
 
 #include "jetstream/catalog/health/diagnosis_text.h"
 #include "jetstream/catalog/health/group_health.h"
-#include "jetstream/lifecycle/read_replica_view.h"
-#include "jetstream/lifecycle/stream.h"
-#include "jetstream/lifecycle/stream_assignment.h"
 #include "monitor/metrics_text.h"
+#include "stream/lifecycle/read_replica_view.h"
+#include "stream/lifecycle/stream.h"
+#include "stream/lifecycle/stream_assignment.h"
 
 /* Degraded streams with a series of their own, the worst first. */
 enum { NAMED_STREAMS_MAX = 100 };

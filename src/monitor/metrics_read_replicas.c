@@ -1,8 +1,8 @@
 #include "monitor/metrics_read_replicas.h"
 
-#include "jetstream/lifecycle/read_replica_view.h"
-#include "jetstream/lifecycle/stream_assignment.h"
 #include "monitor/metrics_text.h"
+#include "stream/lifecycle/read_replica_view.h"
+#include "stream/lifecycle/stream_assignment.h"
 
 /* So many current ones get a series of their own, and so many others. */
 enum { SERIES_MAX = 1000 };

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "base/vec.h"
-#include "jetstream/call/jetstream_root.h"
+#include "stream/call/jetstream_root.h"
 
 /* Starts zeroed. */
 typedef struct ReadReplicaStats {

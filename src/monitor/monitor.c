@@ -1,10 +1,10 @@
 #include "monitor/monitor.h"
 
 #include "io/clock.h"
-#include "jetstream/consumer/consumer_set.h"
 #include "journal/progress.h"
 #include "monitor/monitor_pages.h"
 #include "proto/json_members.h"
+#include "stream/consumer/consumer_set.h"
 
 #define SYNC_DEFAULT_NS (120 * (uint64_t)NS_PER_S)
 

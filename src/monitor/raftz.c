@@ -4,13 +4,13 @@
 #include "base/mem.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/catalog/meta/meta_view.h"
-#include "jetstream/lifecycle/stream.h"
 #include "monitor/gather.h"
 #include "monitor/monitor.h"
 #include "monitor/monitor_pages.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
+#include "stream/lifecycle/stream.h"
 
 typedef struct Raftz {
     Gather gather;

@@ -3,8 +3,8 @@
 #pragma once
 
 #include "base/vec.h"
-#include "jetstream/call/jetstream_root.h"
-#include "jetstream/consumer/consumer_set.h"
+#include "stream/call/jetstream_root.h"
+#include "stream/consumer/consumer_set.h"
 
 /* Streams and consumers that a page looks at in one turn. */
 enum { WALK_ITEMS_PER_STEP = 200 };

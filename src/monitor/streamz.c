@@ -4,13 +4,13 @@
 
 #include "base/sort.h"
 #include "base/vec.h"
-#include "jetstream/lifecycle/stream.h"
-#include "jetstream/source/source.h"
 #include "monitor/gather.h"
 #include "monitor/monitor.h"
 #include "monitor/monitor_pages.h"
 #include "monitor/stream_walk.h"
 #include "proto/json_members.h"
+#include "stream/lifecycle/stream.h"
+#include "stream/source/source.h"
 
 typedef struct StreamRow {
     char *key; /* account and name, for the order */

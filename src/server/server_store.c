@@ -14,13 +14,13 @@
 #include "io/process.h"
 #include "io/service_manager.h"
 #include "io/thread.h"
-#include "jetstream/call/remote_request.h"
 #include "jetstream/catalog/catalog.h"
 #include "server/server_duplicate.h"
 #include "server/server_private.h"
 #include "server/store_dir.h"
 #include "store/format/server_file.h"
 #include "store/index_file/index_link.h"
+#include "stream/call/remote_request.h"
 
 static const uint64_t STORE_PATIENCE_NS = 2 * (uint64_t)NS_PER_S;
 

@@ -3,13 +3,13 @@
 #include "base/bytes.h"
 #include "base/map.h"
 #include "base/sort.h"
-#include "jetstream/lifecycle/stream_save.h"
-#include "jetstream/stream/roster.h"
-#include "jetstream/stream/stream_group.h"
 #include "proto/json.h"
 #include "store/format/checkpoint.h"
 #include "store/format/cipher_copy.h"
 #include "store/format/path.h"
+#include "stream/lifecycle/stream_save.h"
+#include "stream/write/roster.h"
+#include "stream/write/stream_group.h"
 
 enum { CATALOG_GROUP = 0, TRIES = 5 };
 

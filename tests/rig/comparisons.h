@@ -1,9 +1,9 @@
 /* For tests that count how often a subject is compared with another one, or with the index. */
 #pragma once
 
-#include "jetstream/index/subject_index.h"
 #include "proto/subject.h"
 #include "rig/wrap.h"
+#include "stream/index/subject_index.h"
 
 static uint64_t comparisons;
 

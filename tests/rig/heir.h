@@ -2,9 +2,9 @@
  * the lead. */
 #pragma once
 
-#include "jetstream/call/group_view.h"
 #include "jetstream/catalog/meta/step_down.h"
 #include "rig/wrap.h"
+#include "stream/call/group_view.h"
 
 static bool has_heir;
 

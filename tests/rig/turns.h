@@ -11,10 +11,10 @@
 
 #include <cmocka.h>
 
-#include "jetstream/consumer/consumer.h"
-#include "jetstream/stream/stream_parts.h"
 #include "rig/world.h"
 #include "rig/wrap.h"
+#include "stream/consumer/consumer.h"
+#include "stream/write/stream_parts.h"
 
 enum {
     MESSAGES = 30000,

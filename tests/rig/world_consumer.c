@@ -5,8 +5,8 @@
 
 #include "io/clock.h"
 #include "io/loop.h"
-#include "jetstream/consumer/push.h"
 #include "proto/subject.h"
+#include "stream/consumer/push.h"
 
 Rig *rig;
 

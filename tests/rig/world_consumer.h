@@ -2,8 +2,8 @@
  * for each message. */
 #pragma once
 
-#include "jetstream/consumer/consumer.h"
 #include "rig/world_stream.h"
+#include "stream/consumer/consumer.h"
 
 typedef struct Rig {
     Stream *stream;

@@ -6,9 +6,9 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "io/loop.h"
-#include "jetstream/archive/restore.h"
 #include "rig/wrap.h"
 #include "sim/offload_sim.h"
+#include "stream/archive/restore.h"
 
 Script script;
 static Port listener;

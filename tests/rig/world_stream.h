@@ -2,11 +2,11 @@
  * them, each lies in a segment of its own, and tasks and timers run when the test says so. */
 #pragma once
 
-#include "jetstream/call/call.h"
-#include "jetstream/lifecycle/stream_group_ops.h"
-#include "jetstream/stream/stream_parts.h"
 #include "journal/raft/replica.h"
 #include "rig/world.h"
+#include "stream/call/call.h"
+#include "stream/lifecycle/stream_group_ops.h"
+#include "stream/write/stream_parts.h"
 
 typedef struct ScriptEntry {
     Record record; /* borrows from bytes */

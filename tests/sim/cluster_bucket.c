@@ -6,7 +6,7 @@
 #include "cluster_faults.h"
 #include "cluster_object_clients.h"
 #include "cluster_watch.h"
-#include "jetstream/stream/object/object_closing.h"
+#include "stream/write/object/object_closing.h"
 
 enum { LOOK_MS = 200, SETTLE_MS = 20 * 1000 };
 

@@ -3,15 +3,15 @@
 
 #include "base/hash.h"
 #include "cluster_stage.h"
-#include "jetstream/consumer/consumer.h"
-#include "jetstream/consumer/unsent.h"
-#include "jetstream/stream/handoff.h"
-#include "jetstream/stream/replica/stream_repair.h"
-#include "jetstream/stream/roster.h"
-#include "jetstream/stream/schedule/schedules.h"
-#include "jetstream/stream/stream_parts.h"
 #include "link_sim.h"
 #include "proto/json_members.h"
+#include "stream/consumer/consumer.h"
+#include "stream/consumer/unsent.h"
+#include "stream/write/handoff.h"
+#include "stream/write/replica/stream_repair.h"
+#include "stream/write/roster.h"
+#include "stream/write/schedule/schedules.h"
+#include "stream/write/stream_parts.h"
 
 enum { TEXT_BYTES = 256 };
 

@@ -1,9 +1,9 @@
 /* Runs in which replicas turn repeated payloads into blobs. */
 #include "cluster_stage.h"
 #include "file_damage.h"
-#include "jetstream/blob/stream_blob.h"
 #include "journal/maintenance/erase.h"
 #include "marks_sim.h"
+#include "stream/blob/stream_blob.h"
 
 enum { SHARE_MS = 20 * 1000, ERASE_MS = 20 * 60 * 1000, NO_CHECKPOINTS = 64 * 1024 * 1024 };
 

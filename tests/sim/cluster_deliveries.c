@@ -10,8 +10,8 @@
 #include "cluster_ledger.h"
 #include "cluster_mutants.h"
 #include "disk_sim.h"
-#include "jetstream/lifecycle/stream_assignment.h"
 #include "machine_sim.h"
+#include "stream/lifecycle/stream_assignment.h"
 
 /* One message of one consumer, on all servers. */
 typedef struct Tally {

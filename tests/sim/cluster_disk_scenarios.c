@@ -1,8 +1,8 @@
 /* Runs in which disks are slow, hang or fail for long. The cluster must serve meanwhile. */
 #include "cluster_stage.h"
-#include "jetstream/call/group_view.h"
-#include "jetstream/consumer/consumer.h"
-#include "jetstream/consumer/consumer_set.h"
+#include "stream/call/group_view.h"
+#include "stream/consumer/consumer.h"
+#include "stream/consumer/consumer_set.h"
 
 /* ---- slow and hanging disks ---- */
 

@@ -1,6 +1,6 @@
 /* Runs in which many messages expire at once and leave markers. */
 #include "cluster_stage.h"
-#include "jetstream/stream/stream_parts.h"
+#include "stream/write/stream_parts.h"
 
 enum { AGE_MS = 2000 }; /* of BOOK_AGING */
 

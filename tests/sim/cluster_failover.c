@@ -14,10 +14,10 @@
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/meta/catalog_cluster.h"
 #include "jetstream/catalog/meta/membership.h"
-#include "jetstream/lifecycle/stream_assignment.h"
 #include "journal/raft/replica_renew.h"
 #include "link_sim.h"
 #include "machine_sim.h"
+#include "stream/lifecycle/stream_assignment.h"
 
 enum { PATIENCE_MS = 120 * 1000, POLL_MS = 500, FAULTS_MAX = 6, QUIET_MS = 8000, USES_MAX = 20 };
 

@@ -1,7 +1,7 @@
 /* Leaders that go while clients publish: at a request, or because of their disk. */
 #include "cluster_stage.h"
 #include "jetstream/catalog/health/diagnosis.h"
-#include "jetstream/stream/handoff.h"
+#include "stream/write/handoff.h"
 
 enum { SLOW_MS = 1000, HAND_OVER_MS = 10 * 1000, FAR_MS = 125 };
 

@@ -6,7 +6,7 @@
 #include "cluster_clients.h"
 #include "cluster_faults.h"
 #include "jetstream/catalog/meta/meta_members.h"
-#include "jetstream/config/assignment_check.h"
+#include "stream/config/assignment_check.h"
 
 static uint64_t heal_ms, leaders_ms;
 

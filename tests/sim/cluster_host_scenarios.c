@@ -2,8 +2,8 @@
  * cluster_watchers.c checks that each watcher gets every message once and in order. */
 #include "cluster_stage.h"
 #include "cluster_watchers.h"
-#include "jetstream/consumer/consumer.h"
-#include "jetstream/consumer/hosting.h"
+#include "stream/consumer/consumer.h"
+#include "stream/consumer/hosting.h"
 
 enum { NOT_FOUND = 10014, TOO_MANY = 10026, NOT_AVAILABLE = 10008 };
 enum { NEXT_UPDATE_MS = 1000, REPORTS_MS = 4000 };

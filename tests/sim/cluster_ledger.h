@@ -4,7 +4,7 @@
 #pragma once
 
 #include "cluster_world.h"
-#include "jetstream/consumer/consumer.h"
+#include "stream/consumer/consumer.h"
 
 enum { KEYS = 3, VALUES_MAX = 4096, BOOKS_MAX = 32, HISTORY = 2, MIXED_CONSUMERS = 6 };
 enum { PAYLOAD_BYTES_MAX = 100 * 1000 };

@@ -5,7 +5,7 @@
 #include "cluster_healing.h"
 #include "cluster_watch.h"
 #include "jetstream/catalog/catalog_private.h"
-#include "jetstream/lifecycle/stream_assignment.h"
+#include "stream/lifecycle/stream_assignment.h"
 
 enum {
     LOOK_MS = 200,

@@ -1,9 +1,9 @@
 /* Runs in which stores lose what they had: wiped, restored, rotten, or without syncs. */
 #include "cluster_stage.h"
 #include "file_damage.h"
-#include "jetstream/message/stream_read.h"
 #include "journal/raft/replica_private.h"
 #include "store/index_file/index_file.h"
+#include "stream/message/stream_read.h"
 
 /* ---- stores that forget ---- */
 

@@ -3,11 +3,11 @@
 #include "cluster_object_clients.h"
 #include "jetstream/catalog/bucket_change.h"
 #include "jetstream/object/write/object_commit.h"
-#include "jetstream/stream/object/chunk_sweep.h"
-#include "jetstream/stream/object/object_pins.h"
-#include "jetstream/stream/object/upload.h"
-#include "jetstream/stream/stream_propose.h"
 #include "machine_sim.h"
+#include "stream/write/object/chunk_sweep.h"
+#include "stream/write/object/object_pins.h"
+#include "stream/write/object/upload.h"
+#include "stream/write/stream_propose.h"
 
 /* No mutation: the clients learn when their reads may be stale. */
 WRAP(stream_is_cut_off_read_replica);

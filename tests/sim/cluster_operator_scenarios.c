@@ -6,7 +6,7 @@
 #include "cluster_transfers.h"
 #include "jetstream/api/api.h"
 #include "jetstream/catalog/meta/barrier.h"
-#include "jetstream/lifecycle/stream_assignment.h"
+#include "stream/lifecycle/stream_assignment.h"
 
 enum { FAR_MS = 250 };
 

@@ -3,7 +3,7 @@
 #include "cluster_stage.h"
 #include "cluster_watchers.h"
 #include "jetstream/catalog/health/health.h"
-#include "jetstream/consumer/hosting.h"
+#include "stream/consumer/hosting.h"
 
 enum { FIRST_OF_WEST = 3, ROUND_TRIP_MS = 80, SILENCE_MS = 7000, ABSENCE_MS = 310 * 1000 };
 

@@ -1,6 +1,6 @@
 /* Runs in which a read goes to another server, while the leader or the replicas change. */
 #include "cluster_stage.h"
-#include "jetstream/call/call.h"
+#include "stream/call/call.h"
 
 static void expect_answers(const Request *request, unsigned count) {
     if (client_answer_count(request) != count)

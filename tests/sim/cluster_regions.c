@@ -8,9 +8,9 @@
 #include "cluster_watch.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/route/read_route.h"
-#include "jetstream/lifecycle/stream_assignment.h"
 #include "link_sim.h"
 #include "machine_sim.h"
+#include "stream/lifecycle/stream_assignment.h"
 
 enum { STORAGE_BYTES = 128 };
 

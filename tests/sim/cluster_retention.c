@@ -1,14 +1,14 @@
 #include "cluster_retention.h"
 
 #include "base/bytes.h"
-#include "jetstream/consumer/consumer.h"
-#include "jetstream/stream/lease_ops.h"
-#include "jetstream/stream/stream_parts.h"
 #include "journal/offline.h"
 #include "journal/raft/replica_renew.h"
 #include "machine_sim.h"
 #include "proto/headers.h"
 #include "proto/timefmt.h"
+#include "stream/consumer/consumer.h"
+#include "stream/write/lease_ops.h"
+#include "stream/write/stream_parts.h"
 
 static const Record *applying; /* NULL: none */
 static Stream *applied_to;

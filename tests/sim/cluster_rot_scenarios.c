@@ -2,7 +2,7 @@
 #include "cluster_damage.h"
 #include "cluster_healing.h"
 #include "cluster_stage.h"
-#include "jetstream/lifecycle/stream_assignment.h"
+#include "stream/lifecycle/stream_assignment.h"
 
 /* Overwrites its first occurrence in each file of a server. */
 static void rot_text(unsigned n, const char *text) {

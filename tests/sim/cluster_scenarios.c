@@ -1,7 +1,7 @@
 /* Runs in which a careless cluster loses data or stands still. The seed still decides the order of
  * turns, and all invariants are watched. */
 #include "cluster_stage.h"
-#include "jetstream/consumer/consumer.h"
+#include "stream/consumer/consumer.h"
 
 /* ---- quiescent groups ---- */
 

@@ -12,11 +12,11 @@
 #include "cluster_watch.h"
 #include "disk_sim.h"
 #include "jetstream/catalog/catalog.h"
-#include "jetstream/lifecycle/stream.h"
-#include "jetstream/stream/stream_write.h"
 #include "journal/raft/replica_private.h"
 #include "link_sim.h"
 #include "machine_sim.h"
+#include "stream/lifecycle/stream.h"
+#include "stream/write/stream_write.h"
 
 enum { SETTLE_MS = 20 * 1000, FAILOVER_MS = 2000, ELECTIONS_MS = 6000, RETRY_MS = 50 };
 

@@ -1,9 +1,9 @@
 /* Runs in which a server starts with a stream that had one replica, and has gone on without it. */
 #include "cluster_damage.h"
 #include "cluster_stage.h"
-#include "jetstream/consumer/consumer.h"
 #include "jetstream/start/jetstream.h"
 #include "store/index_file/index_file.h"
+#include "stream/consumer/consumer.h"
 
 /* A's store is from the time when only A had the stream, and lacks the last publish. If the
  * stream began with more replicas, that copy is the only voter of a group. */

@@ -3,7 +3,7 @@
 
 #include "cluster_stage.h"
 #include "jetstream/catalog/catalog_takeover.h"
-#include "jetstream/lifecycle/stream_assignment.h"
+#include "stream/lifecycle/stream_assignment.h"
 
 enum { TEXT_BYTES = 128, FOLLOW_MS = 15 * 1000 };
 /* Less than the shortest election time-out. */

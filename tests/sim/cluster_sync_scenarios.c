@@ -1,7 +1,7 @@
 /* Runs that count what a request writes to the log, and that it saves no write that it needs. */
 #include "cluster_stage.h"
-#include "jetstream/consumer/consumer.h"
-#include "jetstream/stream/stream_parts.h"
+#include "stream/consumer/consumer.h"
+#include "stream/write/stream_parts.h"
 
 static Stream *stream_on(unsigned n) {
     return server_stream(n, book->name);

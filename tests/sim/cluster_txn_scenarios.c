@@ -2,7 +2,7 @@
 #include "cluster_stage.h"
 #include "cluster_transfers.h"
 #include "cluster_watchers.h"
-#include "jetstream/call/api_error.h"
+#include "stream/call/api_error.h"
 
 enum { LONG_HOLD_MS = 7000 };
 

@@ -12,12 +12,12 @@
 #include "cluster_regions.h"
 #include "cluster_watchers.h"
 #include "jetstream/catalog/catalog.h"
-#include "jetstream/consumer/consumer.h"
-#include "jetstream/lifecycle/stream_assignment.h"
-#include "jetstream/stream/handoff.h"
 #include "journal/raft/replica_private.h"
 #include "link_sim.h"
 #include "machine_sim.h"
+#include "stream/consumer/consumer.h"
+#include "stream/lifecycle/stream_assignment.h"
+#include "stream/write/handoff.h"
 
 enum { LOOK_MS = 200, FOLLOW_MS = 15 * 1000, SPREAD_MS = 60 * 1000 };
 

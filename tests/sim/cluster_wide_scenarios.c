@@ -1,7 +1,7 @@
 /* Uploads, elections and changes of replicas over links that are long and slow. */
 #include "cluster_stage.h"
-#include "jetstream/lifecycle/stream_assignment.h"
 #include "journal/group_share.h"
+#include "stream/lifecycle/stream_assignment.h"
 
 enum { RTT_MS = 80, BYTES_PER_MS = 100, UPLOAD_PUBLISHES = 120 };
 

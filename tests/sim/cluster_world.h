@@ -2,8 +2,8 @@
  * and log as they are, on simulated disks, clocks and links. The seed decides who runs when. */
 #pragma once
 
-#include "jetstream/message/stream_read.h"
 #include "seed_sim.h"
+#include "stream/message/stream_read.h"
 
 enum { SERVERS_MAX = 5, NOBODY = SERVERS_MAX, CHECKPOINT_BYTES_MIN = 64 * 1024 };
 

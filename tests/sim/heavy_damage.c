@@ -8,11 +8,11 @@
 #include "clock_sim.h"
 #include "disk_sim.h"
 #include "file_damage.h"
-#include "jetstream/consumer/consumer.h"
 #include "journal/offline.h"
 #include "seed_sim.h"
 #include "state_sim.h"
 #include "store/format/super.h"
+#include "stream/consumer/consumer.h"
 
 enum { LIVES = 3, STEPS = 25, SEGMENTS_MAX = 1000 };
 enum { TEXT_BYTES = 256, PAYLOAD_BYTES_MAX = 4000, WAIT_MS_MAX = 4000 };

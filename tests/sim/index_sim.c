@@ -2,8 +2,8 @@
 
 #include "base/hash.h"
 #include "disk_sim.h"
-#include "jetstream/message/stream_read.h"
 #include "store/index_file/index_stack.h"
+#include "stream/message/stream_read.h"
 
 enum { ONE_IN = 8 };
 

@@ -12,10 +12,7 @@
 #include "io/clock.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/extension/txn.h"
-#include "jetstream/message/stream_read.h"
 #include "jetstream/start/jetstream.h"
-#include "jetstream/stream/publish_queue.h"
-#include "jetstream/stream/stream_parts.h"
 #include "journal/journal_private.h"
 #include "journal/maintenance/erase.h"
 #include "journal/store_space.h"
@@ -25,6 +22,9 @@
 #include "random_sim.h"
 #include "state_sim.h"
 #include "store/log/log.h"
+#include "stream/message/stream_read.h"
+#include "stream/write/publish_queue.h"
+#include "stream/write/stream_parts.h"
 
 enum { WORKERS_MAX = 4, TURNS_QUIET = 4, TURNS_MAX = 4000, ASKS = 4 };
 /* A write waits for the cleaner for 30 s at most. */

@@ -1,8 +1,8 @@
 #include "lead_sim.h"
 
-#include "jetstream/lifecycle/stream_group_ops.h"
-#include "jetstream/message/messages.h"
 #include "jetstream_sim.h"
+#include "stream/lifecycle/stream_group_ops.h"
+#include "stream/message/messages.h"
 
 static GroupOps ops;
 static Map64 ended; /* group -> the last entry that was appended when it lost the lead */

@@ -1,5 +1,5 @@
-#include "jetstream/consumer/consumer.h"
 #include "mutants.h"
+#include "stream/consumer/consumer.h"
 
 #define consumer_apply_max_delivered(consumer, sseq)                                               \
     (is_mutant(FORGET_MAX_DELIVERED) ? (void)0 : consumer_apply_max_delivered(consumer, sseq))
@@ -20,4 +20,4 @@ static bool next_op(DeltaReader *reader, DeltaOp *out_op) {
 #define pending_add(pending, sseq, dseq, deliveries, due_ns)                                       \
     pending_add(pending, sseq, dseq, deliveries, is_mutant(FORGET_ENTRY_TIMES) ? 0 : (due_ns))
 #define delta_next(reader, out_op) next_op(reader, out_op)
-#include "jetstream/consumer/consumer_apply.c"
+#include "stream/consumer/consumer_apply.c"

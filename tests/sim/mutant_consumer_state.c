@@ -1,5 +1,5 @@
-#include "jetstream/consumer/consumer.h"
 #include "mutants.h"
+#include "stream/consumer/consumer.h"
 
 static Status parse_unpaused(Slice json, ConsumerConfig **out_config) {
     Status status = consumer_config_parse_stored(json, out_config);
@@ -14,4 +14,4 @@ static Status parse_unpaused(Slice json, ConsumerConfig **out_config) {
                 is_mutant(FORGET_TIMES) ? 0 : (due_ns))
 #define pending_set_due(pending, entry, due_ns)                                                    \
     (is_mutant(FORGET_DELAY) ? (void)0 : pending_set_due(pending, entry, due_ns))
-#include "jetstream/consumer/consumer_state.c"
+#include "stream/consumer/consumer_state.c"

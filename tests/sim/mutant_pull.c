@@ -1,7 +1,7 @@
-#include "jetstream/consumer/priority.h"
-#include "jetstream/consumer/pull.h"
 #include "mutants.h"
+#include "stream/consumer/priority.h"
+#include "stream/consumer/pull.h"
 
 #define priority_admits(consumer, request)                                                         \
     (is_mutant(SHARE_PIN) || priority_admits(consumer, request))
-#include "jetstream/consumer/pull.c"
+#include "stream/consumer/pull.c"

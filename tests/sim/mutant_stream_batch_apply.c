@@ -1,6 +1,6 @@
-#include "jetstream/stream/stream_write.h"
 #include "mutants.h"
+#include "stream/write/stream_write.h"
 
 #define stream_store_and_notify(...)                                                               \
     (mutant_strikes(HALF_BATCH) ? (void)0 : stream_store_and_notify(__VA_ARGS__))
-#include "jetstream/stream/batch/stream_batch_apply.c"
+#include "stream/write/batch/stream_batch_apply.c"

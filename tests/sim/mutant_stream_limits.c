@@ -7,4 +7,4 @@ static void drop(Log *log, LogPosition place, uint64_t bytes) {
 }
 
 #define log_drop_dead(log, place, bytes) drop(log, place, bytes)
-#include "jetstream/stream/stream_limits.c"
+#include "stream/write/stream_limits.c"

@@ -1,6 +1,6 @@
-#include "jetstream/stream/lease_ops.h"
-#include "jetstream/stream/schedule/schedules.h"
 #include "mutants.h"
+#include "stream/write/lease_ops.h"
+#include "stream/write/schedule/schedules.h"
 
 static Status load_schedules(Stream *stream, Slice bytes) {
     return is_mutant(FORGET_SCHEDULES) ? OK : schedules_load(stream, bytes);
@@ -12,4 +12,4 @@ static Status load_leases(Stream *stream, Slice bytes) {
 
 #define schedules_load load_schedules
 #define leases_load    load_leases
-#include "jetstream/lifecycle/stream_save.c"
+#include "stream/lifecycle/stream_save.c"

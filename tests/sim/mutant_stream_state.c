@@ -1,5 +1,5 @@
-#include "jetstream/stream/stream_parts.h"
 #include "mutants.h"
+#include "stream/write/stream_parts.h"
 
 static Status load_duplicates(DupWindow *window, Slice *from) {
     Status status = dup_window_load(window, from);
@@ -9,4 +9,4 @@ static Status load_duplicates(DupWindow *window, Slice *from) {
 }
 
 #define dup_window_load(window, from) load_duplicates(window, from)
-#include "jetstream/stream/stream_state.c"
+#include "stream/write/stream_state.c"

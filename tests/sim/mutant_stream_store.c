@@ -3,4 +3,4 @@
 
 #define log_add_live(log, place, bytes)                                                            \
     (is_mutant(FORGET_ADD) ? (void)0 : log_add_live(log, place, bytes))
-#include "jetstream/stream/stream_store.c"
+#include "stream/write/stream_store.c"

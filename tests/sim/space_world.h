@@ -4,8 +4,8 @@
  * about that one, and its answers are scaled down. Blocks keep their pages of 4 KiB. */
 #pragma once
 
-#include "jetstream/message/stream_read.h"
 #include "seed_sim.h"
+#include "stream/message/stream_read.h"
 
 enum { SERVERS_MAX = 3, KIB = 1024, MIB = 1024 * KIB };
 

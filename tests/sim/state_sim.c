@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "base/buf.h"
-#include "jetstream/consumer/consumer.h"
 #include "jetstream_sim.h"
 #include "seed_sim.h"
+#include "stream/consumer/consumer.h"
 
 static struct {
     Buf before, after;

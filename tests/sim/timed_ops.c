@@ -3,9 +3,9 @@
 
 #include "base/buf.h"
 #include "clock_sim.h"
-#include "jetstream/message/stream_read.h"
 #include "life_sim.h"
 #include "proto/timefmt.h"
+#include "stream/message/stream_read.h"
 #include "timed_sim.h"
 
 /* Each kind of time has its own tenth of a second, so that what happens together does not depend on

@@ -3,7 +3,7 @@
 #include "front/client/client_private.h"
 #include "front/client/key/key_deliver.h"
 #include "front/client/key/key_login.h"
-#include "jetstream/call/restriction.h"
+#include "stream/call/restriction.h"
 
 void client_count_out(Client *client, size_t size) {
     Clients *clients = client->clients;

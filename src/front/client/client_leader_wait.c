@@ -15,9 +15,9 @@
 #include "bus/import.h"
 #include "front/client/client_private.h"
 #include "jetstream/catalog/catalog.h"
-#include "jetstream/index/prefix_filter.h"
 #include "journal/raft/replica.h"
 #include "proto/subject.h"
+#include "stream/index/prefix_filter.h"
 
 #define LEADER_WAIT_NS ((uint64_t)1 * NS_PER_S) /* and ELECTION_ROUND_TRIPS */
 #define LOOK_NS        ((uint64_t)2 * NS_PER_MS)

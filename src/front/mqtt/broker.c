@@ -3,8 +3,8 @@
 #include "base/mem.h"
 #include "front/mqtt/session.h"
 #include "front/mqtt/sweeper.h"
-#include "jetstream/call/jetstream_root.h"
 #include "proto/subject.h"
+#include "stream/call/jetstream_root.h"
 
 /* Answers come to "$MQTT.JSA.<asker>.<kind>.<number>". */
 #define REQUESTS_INBOX "$MQTT.JSA."

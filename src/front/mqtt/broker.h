@@ -4,7 +4,7 @@
 
 #include "front/mqtt/layout.h"
 #include "front/mqtt/mqtt_listener.h"
-#include "jetstream/client/requests.h"
+#include "stream/client/requests.h"
 
 typedef struct Session Session;
 typedef struct Sweeper Sweeper;

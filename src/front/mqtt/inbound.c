@@ -7,11 +7,11 @@
 #include "front/mqtt/mqtt_client.h"
 #include "front/mqtt/retained.h"
 #include "front/mqtt/session.h"
-#include "jetstream/call/jetstream_root.h"
 #include "proto/headers.h"
 #include "proto/json_members.h"
 #include "proto/mqtt_topic.h"
 #include "proto/sparkplug.h"
+#include "stream/call/jetstream_root.h"
 
 enum {
     /* On their way to the streams. At either limit the client is not read. */

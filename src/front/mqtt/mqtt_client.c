@@ -8,10 +8,10 @@
 #include "front/mqtt/session.h"
 #include "front/mqtt/subscribe.h"
 #include "front/mqtt/subscriptions.h"
-#include "jetstream/client/requests.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
 #include "proto/subject.h"
+#include "stream/client/requests.h"
 
 static MqttClient *mqtt_of(const Client *base) {
     return CONTAINER_OF(client_dialect(base), MqttClient, dialect);

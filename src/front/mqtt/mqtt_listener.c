@@ -4,7 +4,7 @@
 #include "front/mqtt/broker.h"
 #include "front/mqtt/mqtt_client.h"
 #include "front/mqtt/sweeper.h"
-#include "jetstream/call/account_hash.h"
+#include "stream/call/account_hash.h"
 
 struct MqttListener {
     Worker *home;

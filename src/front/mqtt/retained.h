@@ -2,7 +2,7 @@
  * tombstone. It replaces the message, tells streams that copy this one, and is then deleted. */
 #pragma once
 
-#include "jetstream/client/requests.h"
+#include "stream/client/requests.h"
 
 typedef struct RetainedMessage {
     Slice subject, payload;

@@ -1,9 +1,9 @@
 #include "front/mqtt/scan.h"
 
-#include "jetstream/index/subject_order.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
 #include "proto/subject.h"
+#include "stream/index/subject_order.h"
 
 enum { BATCH_MESSAGES = 32, PAGE_MESSAGES = 256 };
 

@@ -2,7 +2,7 @@
  * Zero-initialised is a scan that has ended. */
 #pragma once
 
-#include "jetstream/client/requests.h"
+#include "stream/client/requests.h"
 
 typedef struct Scan {
     Job *job;

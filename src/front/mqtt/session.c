@@ -6,7 +6,7 @@
 #include "front/mqtt/mqtt_client.h"
 #include "front/mqtt/subscribe.h"
 #include "front/mqtt/subscriptions.h"
-#include "jetstream/call/account_hash.h"
+#include "stream/call/account_hash.h"
 
 enum {
     /* Another server may save or delete the record between our load and our save. */

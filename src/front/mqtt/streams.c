@@ -4,8 +4,8 @@
 #include "front/mqtt/broker.h"
 #include "front/mqtt/session.h"
 #include "front/mqtt/sweeper.h"
-#include "jetstream/call/jetstream_root.h"
 #include "proto/json_members.h"
+#include "stream/call/jetstream_root.h"
 
 enum { REPLICAS_DEFAULT_MAX = 3 };
 

@@ -5,8 +5,8 @@
 #include "io/atomic_count.h"
 #include "jetstream/object/object_memory.h"
 #include "jetstream/object/write/chunk_writer.h"
-#include "jetstream/stream/usage.h"
 #include "journal/store_memory.h"
+#include "stream/write/usage.h"
 #include "tls/tls_codec.h"
 
 /* Estimates for what cannot be measured. A transfer has more in flight only out of other pools. */

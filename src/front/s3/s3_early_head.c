@@ -3,10 +3,10 @@
  * request may be slow because the bucket has no leader. */
 #include "base/mem.h"
 #include "front/s3/s3_connection_private.h"
-#include "jetstream/call/jetstream_root.h"
 #include "jetstream/catalog/catalog.h"
-#include "jetstream/config/versioning.h"
 #include "proto/bucket.h"
+#include "stream/call/jetstream_root.h"
+#include "stream/config/versioning.h"
 
 /* SDKs and proxies wait 30 s or more for a head. */
 #define VERSIONED_WAIT_NS ((uint64_t)24 * NS_PER_S)

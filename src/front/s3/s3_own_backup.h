@@ -3,7 +3,7 @@
  * own. That also works through proxies and other addresses. */
 #pragma once
 
-#include "jetstream/call/jetstream_root.h"
+#include "stream/call/jetstream_root.h"
 
 #define S3_BACKUP_SOURCE_HEADER "holdwater-backup-source"
 

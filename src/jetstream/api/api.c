@@ -14,17 +14,17 @@
 #include "jetstream/api/domain.h"
 #include "jetstream/api/forward.h"
 #include "jetstream/api/shared_request.h"
-#include "jetstream/call/advisory.h"
-#include "jetstream/call/remote_reads.h"
 #include "jetstream/catalog/meta/barrier.h"
 #include "jetstream/catalog/route/call_route.h"
 #include "jetstream/catalog/route/commit_relay.h"
 #include "jetstream/catalog/route/unknown_account.h"
-#include "jetstream/consumer/hosting.h"
 #include "jetstream/extension/txn_cluster.h"
 #include "jetstream/object/object_service.h"
 #include "proto/json_members.h"
 #include "proto/subject.h"
+#include "stream/call/advisory.h"
+#include "stream/call/remote_reads.h"
+#include "stream/consumer/hosting.h"
 
 /* Sub.cookie: which of the four prefixes. */
 enum { ON_API, ON_ACK, ON_FLOW, ON_DOMAIN, PREFIX_COUNT };

@@ -2,7 +2,7 @@
  * $JS.FC, in every account that has it. */
 #pragma once
 
-#include "jetstream/call/call.h"
+#include "stream/call/call.h"
 
 /* Set-up: subscribes. */
 Api *api_new(JetStream *js);

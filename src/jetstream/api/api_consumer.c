@@ -3,12 +3,12 @@
 #include "jetstream/api/api_private.h"
 #include "jetstream/catalog/listings.h"
 #include "jetstream/catalog/route/host_route.h"
-#include "jetstream/consumer/consumer_owner.h"
-#include "jetstream/consumer/consumer_resume.h"
-#include "jetstream/consumer/hosting.h"
-#include "jetstream/lifecycle/stream.h"
-#include "jetstream/message/stream_wait.h"
 #include "proto/timefmt.h"
+#include "stream/consumer/consumer_owner.h"
+#include "stream/consumer/consumer_resume.h"
+#include "stream/consumer/hosting.h"
+#include "stream/lifecycle/stream.h"
+#include "stream/message/stream_wait.h"
 
 /* CONSUMER.* on the stream's home. */
 

@@ -2,8 +2,8 @@
 #pragma once
 
 #include "jetstream/api/api.h"
-#include "jetstream/call/account_hash.h"
-#include "jetstream/call/call.h"
+#include "stream/call/account_hash.h"
+#include "stream/call/call.h"
 
 #define API_PREFIX      LIT("$JS.API.")
 #define API_ACK_PREFIX  LIT("$JS.ACK.")

@@ -1,11 +1,11 @@
 /* Requests that a stream, a consumer or the catalog be led by another server. */
 #include "base/mem.h"
 #include "jetstream/api/api_private.h"
-#include "jetstream/call/group_view.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/catalog/meta/step_down.h"
 #include "jetstream/catalog/plan/leader_balance.h"
-#include "jetstream/consumer/hosting.h"
+#include "stream/call/group_view.h"
+#include "stream/consumer/hosting.h"
 
 typedef struct StepDownRequest {
     bool has_placement;

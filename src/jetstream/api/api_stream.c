@@ -2,15 +2,15 @@
 #include "base/limits.h"
 #include "jetstream/api/api_private.h"
 #include "jetstream/api/subjects_page.h"
-#include "jetstream/call/call.h"
 #include "jetstream/catalog/alternates.h"
 #include "jetstream/catalog/listings.h"
-#include "jetstream/lifecycle/stream.h"
-#include "jetstream/lifecycle/stream_answer.h"
 #include "jetstream/object/version/client_writes.h"
-#include "jetstream/stream/object/version_guard.h"
-#include "jetstream/stream/purge/split_purge.h"
 #include "proto/headers.h"
+#include "stream/call/call.h"
+#include "stream/lifecycle/stream.h"
+#include "stream/lifecycle/stream_answer.h"
+#include "stream/write/object/version_guard.h"
+#include "stream/write/purge/split_purge.h"
 
 /* STREAM.* on the stream's home. */
 

@@ -2,15 +2,15 @@
 #include <string.h>
 
 #include "jetstream/api/api_private.h"
-#include "jetstream/archive/snapshot.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/catalog/catalog_loss.h"
 #include "jetstream/catalog/keys/key_api.h"
 #include "jetstream/catalog/plan/balance_request.h"
 #include "jetstream/extension/hw_api.h"
 #include "jetstream/extension/txn.h"
-#include "jetstream/lifecycle/stream_offline.h"
 #include "proto/subject.h"
+#include "stream/archive/snapshot.h"
+#include "stream/lifecycle/stream_offline.h"
 
 #define PAGED ",\"total\":0,\"offset\":0,\"limit\":0"
 #define NO_FIELDS                                                                                  \

@@ -9,9 +9,9 @@
 
 #include "base/mem.h"
 #include "io/clock.h"
-#include "jetstream/call/account_hash.h"
-#include "jetstream/consumer/consumer_set.h"
 #include "rig/world.h"
+#include "stream/call/account_hash.h"
+#include "stream/consumer/consumer_set.h"
 
 /* The API end to end: two workers, a log on disk, consumers; answers compared with those of the
  * original. */

@@ -4,11 +4,11 @@
 
 #include "jetstream/api/forward.h"
 #include "jetstream/api/plain_call.h"
-#include "jetstream/call/remote_pulls.h"
 #include "jetstream/catalog/route/read_route.h"
 #include "jetstream/catalog/route/stream_route.h"
-#include "jetstream/consumer/consumer_owner.h"
-#include "jetstream/consumer/hosting.h"
+#include "stream/call/remote_pulls.h"
+#include "stream/consumer/consumer_owner.h"
+#include "stream/consumer/hosting.h"
 
 static const Slice pull_verb = LIT("CONSUMER.MSG.NEXT.");
 

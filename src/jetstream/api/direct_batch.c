@@ -4,9 +4,9 @@
 
 #include "base/mem.h"
 #include "jetstream/api/direct_message.h"
-#include "jetstream/message/large_gets.h"
-#include "jetstream/stream/expired.h"
 #include "proto/headers.h"
+#include "stream/message/large_gets.h"
+#include "stream/write/expired.h"
 
 enum {
     /* What a batch sends in one turn; the rest goes in the next one. */

@@ -3,8 +3,8 @@
 #pragma once
 
 #include "jetstream/api/api_private.h"
-#include "jetstream/message/stream_search.h"
-#include "jetstream/message/stream_wait.h"
+#include "stream/message/stream_search.h"
+#include "stream/message/stream_wait.h"
 
 typedef struct DirectBatch {
     /* Set by the caller. */

@@ -11,13 +11,13 @@
 #include "jetstream/api/plain_call.h"
 #include "jetstream/catalog/route/read_route.h"
 #include "jetstream/catalog/route/stream_route.h"
-#include "jetstream/lifecycle/stream_assignment.h"
-#include "jetstream/message/stream_ahead.h"
-#include "jetstream/message/stream_wait.h"
-#include "jetstream/source/mirror_direct.h"
 #include "journal/raft/replica.h"
 #include "proto/headers.h"
 #include "proto/json.h"
+#include "stream/lifecycle/stream_assignment.h"
+#include "stream/message/stream_ahead.h"
+#include "stream/message/stream_wait.h"
+#include "stream/source/mirror_direct.h"
 
 static const Slice verb = LIT("DIRECT.GET."), not_reached = LIT("408 Sequence Not Reached"),
                    not_settled = LIT("408 Not Settled"), too_many = LIT("429 Too Many Waiting");

@@ -9,9 +9,9 @@
 
 #include <cmocka.h>
 
-#include "jetstream/message/messages.h"
-#include "jetstream/message/stream_read.h"
 #include "rig/world.h"
+#include "stream/message/messages.h"
+#include "stream/message/stream_read.h"
 
 /* More in one turn than are answered together, of streams in memory and on disk. */
 enum { KEYS = 40, ASKED = DIRECT_QUEUE_MAX * 2 + 5, STREAMS = 2 };

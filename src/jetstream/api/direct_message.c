@@ -4,13 +4,13 @@
 
 #include "base/mem.h"
 #include "jetstream/api/direct_get.h"
-#include "jetstream/message/large_gets.h"
-#include "jetstream/message/stream_wait.h"
-#include "jetstream/stream/expired.h"
-#include "jetstream/stream/stream_write.h"
 #include "proto/headers.h"
 #include "proto/subject.h"
 #include "proto/timefmt.h"
+#include "stream/message/large_gets.h"
+#include "stream/message/stream_wait.h"
+#include "stream/write/expired.h"
+#include "stream/write/stream_write.h"
 
 static const Slice not_found = LIT("404 Message Not Found"), damaged = LIT("500 Message Damaged");
 

@@ -1,8 +1,8 @@
 /* Sends one message as the answer to a DIRECT.GET, with its metadata in headers. */
 #pragma once
 
-#include "jetstream/call/call.h"
-#include "jetstream/message/stream_read.h"
+#include "stream/call/call.h"
+#include "stream/message/stream_read.h"
 
 /* A look at the past: what stood at sequence upto; 0 = now. */
 typedef struct AsOf {

@@ -5,11 +5,11 @@
 #include "base/mem.h"
 #include "jetstream/api/direct_batch.h"
 #include "jetstream/api/direct_share.h"
-#include "jetstream/message/msg_query.h"
-#include "jetstream/message/retained.h"
-#include "jetstream/stream/expired.h"
 #include "proto/headers.h"
 #include "proto/subject.h"
+#include "stream/message/msg_query.h"
+#include "stream/message/retained.h"
+#include "stream/write/expired.h"
 
 static const Slice not_found = LIT("404 Message Not Found"), no_results = LIT("404 No Results"),
                    empty_request = LIT("408 Empty Request"), bad_request = LIT("408 Bad Request"),

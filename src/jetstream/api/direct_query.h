@@ -1,9 +1,9 @@
 /* DirectQuery: which messages of a stream a DIRECT.GET asks for, and their sending. */
 #pragma once
 
-#include "jetstream/call/call.h"
-#include "jetstream/message/get_options.h"
-#include "jetstream/message/stream_read.h"
+#include "stream/call/call.h"
+#include "stream/message/get_options.h"
+#include "stream/message/stream_read.h"
 
 /* The body asks for several messages: by batch or multi_last. */
 bool direct_query_is_of_many(Arena *arena, Slice body);

@@ -2,9 +2,9 @@
 
 #include "bus/extensions.h"
 #include "bus/rights.h"
-#include "jetstream/lifecycle/stream_answer.h"
 #include "proto/bucket.h"
 #include "proto/headers.h"
+#include "stream/lifecycle/stream_answer.h"
 
 /* The stream whose config the answer shows; empty: none. */
 static Slice stream_of(Slice subject) {

@@ -1,9 +1,9 @@
 #include "jetstream/api/direct_share.h"
 
 #include "base/mem.h"
-#include "jetstream/message/stream_index.h"
-#include "jetstream/source/mirror_direct.h"
-#include "jetstream/stream/expired.h"
+#include "stream/message/stream_index.h"
+#include "stream/source/mirror_direct.h"
+#include "stream/write/expired.h"
 
 typedef struct SharedGet {
     Mail mail;

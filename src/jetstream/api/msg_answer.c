@@ -2,11 +2,11 @@
 
 #include "base/mem.h"
 #include "jetstream/catalog/listings.h"
-#include "jetstream/message/messages.h"
-#include "jetstream/message/stream_wait.h"
 #include "proto/base64.h"
 #include "proto/json.h"
 #include "proto/timefmt.h"
+#include "stream/message/messages.h"
+#include "stream/message/stream_wait.h"
 
 enum {
     LARGE_MESSAGE_BYTES = 64 * 1024,

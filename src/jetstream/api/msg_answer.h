@@ -2,8 +2,8 @@
  * as it answers only a few lists, and only a part of a huge one. */
 #pragma once
 
-#include "jetstream/call/call.h"
-#include "jetstream/message/stream_read.h"
+#include "stream/call/call.h"
+#include "stream/message/stream_read.h"
 
 /* False: message seq is large, and this turn has done enough. */
 bool msg_answer_takes_turn(const ApiCall *call, const Stream *stream, uint64_t seq);

@@ -4,8 +4,8 @@
 #include "jetstream/api/shared_request.h"
 #include "jetstream/catalog/route/call_route.h"
 #include "jetstream/catalog/route/stream_route.h"
-#include "jetstream/message/stream_read.h"
 #include "journal/raft/replica.h"
+#include "stream/message/stream_read.h"
 
 #define LEADER_WAIT_NS ((uint64_t)1 * NS_PER_S)
 

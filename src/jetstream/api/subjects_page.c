@@ -3,15 +3,15 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "jetstream/catalog/listings.h"
-#include "jetstream/index/subject_order.h"
-#include "jetstream/message/messages.h"
-#include "jetstream/message/stream_index.h"
-#include "jetstream/message/stream_search.h"
-#include "jetstream/message/stream_wait.h"
-#include "jetstream/stream/first_subjects.h"
-#include "jetstream/stream/stream_keys.h"
 #include "proto/json.h"
 #include "proto/subject.h"
+#include "stream/index/subject_order.h"
+#include "stream/message/messages.h"
+#include "stream/message/stream_index.h"
+#include "stream/message/stream_search.h"
+#include "stream/message/stream_wait.h"
+#include "stream/write/first_subjects.h"
+#include "stream/write/stream_keys.h"
 
 enum {
     FEW_SUBJECTS = 8192, /* gathered in one turn, and put in order */

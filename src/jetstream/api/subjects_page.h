@@ -4,8 +4,8 @@
  * made over many turns (stream_keys.h). */
 #pragma once
 
-#include "jetstream/call/call.h"
-#include "jetstream/message/stream_read.h"
+#include "stream/call/call.h"
+#include "stream/message/stream_read.h"
 
 typedef struct SubjectsPage {
     uint64_t total; /* that the filter covers */

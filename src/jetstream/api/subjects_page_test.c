@@ -8,8 +8,8 @@
 
 #include <cmocka.h>
 
-#include "jetstream/message/messages_private.h"
 #include "rig/world.h"
+#include "stream/message/messages_private.h"
 
 enum { SUBJECTS = 9100 }; /* more than are gathered at once */
 

@@ -2,9 +2,9 @@
 
 #include "base/bytes.h"
 #include "base/mem.h"
-#include "jetstream/lifecycle/stream_assignment.h"
-#include "jetstream/source/source.h"
-#include "jetstream/stream/stream_subscriptions.h"
+#include "stream/lifecycle/stream_assignment.h"
+#include "stream/source/source.h"
+#include "stream/write/stream_subscriptions.h"
 
 /* To the stream's home, behind the changes of the directory. */
 typedef struct AccountMail {

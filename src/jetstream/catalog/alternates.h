@@ -2,7 +2,7 @@
  * Every worker keeps their names, so that an info costs one look-up. */
 #pragma once
 
-#include "jetstream/call/jetstream_root.h"
+#include "stream/call/jetstream_root.h"
 
 typedef struct Asset Asset;
 

@@ -2,8 +2,8 @@
  * docs/internals/format.md. */
 #pragma once
 
-#include "jetstream/config/assignment.h"
-#include "jetstream/config/stream_config.h"
+#include "stream/config/assignment.h"
+#include "stream/config/stream_config.h"
 
 typedef struct AssetFacts {
     uint64_t group;

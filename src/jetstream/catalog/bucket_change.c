@@ -1,11 +1,11 @@
 #include "jetstream/catalog/bucket_change.h"
 
 #include "jetstream/catalog/catalog.h"
-#include "jetstream/config/s3_metadata.h"
-#include "jetstream/config/settings.h"
 #include "journal/raft/replica.h"
 #include "proto/bucket.h"
 #include "proto/headers.h"
+#include "stream/config/s3_metadata.h"
+#include "stream/config/settings.h"
 
 /* Empty: it has none. */
 static Slice header_of(const ApiCall *call, Slice name) {

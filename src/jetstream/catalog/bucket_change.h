@@ -2,8 +2,8 @@
  * is delayed or meets another one undoes nothing. On the meta leader. */
 #pragma once
 
-#include "jetstream/call/call.h"
-#include "jetstream/config/stream_config.h"
+#include "stream/call/call.h"
+#include "stream/config/stream_config.h"
 
 /* The request is proposed only in that term of the meta group, and before that time of its leader's
  * monotonic clock. The sender has asked the leader for both, so no two clocks are compared. */

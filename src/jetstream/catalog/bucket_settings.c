@@ -2,13 +2,13 @@
 
 #include "base/log.h"
 #include "jetstream/catalog/catalog_private.h"
-#include "jetstream/client/requests.h"
-#include "jetstream/config/audit.h"
-#include "jetstream/config/bucket_policy.h"
-#include "jetstream/config/lifecycle_rules.h"
-#include "jetstream/config/s3_metadata.h"
-#include "jetstream/config/versioning.h"
 #include "proto/bucket.h"
+#include "stream/client/requests.h"
+#include "stream/config/audit.h"
+#include "stream/config/bucket_policy.h"
+#include "stream/config/lifecycle_rules.h"
+#include "stream/config/s3_metadata.h"
+#include "stream/config/versioning.h"
 
 static bool has_new_value(const StreamConfig *config, const StreamConfig *old, Slice key) {
     const Slice value = s3_metadata_get(config, key);

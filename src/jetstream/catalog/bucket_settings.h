@@ -3,8 +3,8 @@
  */
 #pragma once
 
-#include "jetstream/call/call.h"
-#include "jetstream/config/stream_config.h"
+#include "stream/call/call.h"
+#include "stream/config/stream_config.h"
 
 /* old: NULL for a new stream. */
 ApiError bucket_settings_check(const ApiCall *call, const StreamConfig *config,

@@ -3,8 +3,8 @@
  * home answers the client. In a cluster the catalog is the meta group. */
 #pragma once
 
-#include "jetstream/call/call.h"
-#include "jetstream/call/jetstream_root.h"
+#include "stream/call/call.h"
+#include "stream/call/jetstream_root.h"
 
 /* Set-up, on worker 0. */
 Catalog *catalog_new(JetStream *js);

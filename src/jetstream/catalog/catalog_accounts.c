@@ -9,10 +9,10 @@
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/start_wait.h"
 #include "jetstream/catalog/stream_list.h"
-#include "jetstream/config/pattern_clash.h"
-#include "jetstream/index/prefix_filter.h"
 #include "journal/progress.h"
 #include "proto/subject.h"
+#include "stream/config/pattern_clash.h"
+#include "stream/index/prefix_filter.h"
 
 /* Sorting one asset costs as much as passing so many in the order of their names. */
 enum { PASSED_PER_SORTED = 32 };

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/log.h"
-#include "jetstream/call/change_log.h"
 #include "jetstream/catalog/account_transfer.h"
 #include "jetstream/catalog/bucket_settings.h"
 #include "jetstream/catalog/catalog_loss.h"
@@ -15,8 +14,9 @@
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/super_cluster.h"
 #include "jetstream/catalog/tombstones.h"
-#include "jetstream/lifecycle/stream_group_ops.h"
-#include "jetstream/source/source.h"
+#include "stream/call/change_log.h"
+#include "stream/lifecycle/stream_group_ops.h"
+#include "stream/source/source.h"
 
 enum { DELETE_BYTES = 4 };
 

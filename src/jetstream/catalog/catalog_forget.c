@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/catalog/catalog_private.h"
-#include "jetstream/stream/roster.h"
+#include "stream/write/roster.h"
 
 typedef struct OwedDelete {
     uint32_t group;

@@ -3,8 +3,6 @@
 
 #include "base/limits.h"
 #include "io/clock.h"
-#include "jetstream/call/group_view.h"
-#include "jetstream/call/restriction.h"
 #include "jetstream/catalog/listings.h"
 #include "jetstream/catalog/meta/super_cluster.h"
 #include "jetstream/catalog/route/local_answer.h"
@@ -14,6 +12,8 @@
 #include "proto/json_members.h"
 #include "proto/subject.h"
 #include "proto/timefmt.h"
+#include "stream/call/group_view.h"
+#include "stream/call/restriction.h"
 
 typedef struct ListRequest {
     int64_t offset;

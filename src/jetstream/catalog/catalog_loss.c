@@ -4,8 +4,8 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/catalog/catalog_private.h"
-#include "jetstream/lifecycle/stream_offline.h"
 #include "journal/offline.h"
+#include "stream/lifecycle/stream_offline.h"
 
 #define MEMBER_POLL_NS ((uint64_t)5 * NS_PER_S)
 

@@ -25,7 +25,6 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "base/name_order.h"
-#include "jetstream/call/call.h"
 #include "jetstream/catalog/asset_facts.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/catalog/health/diagnosis_log.h"
@@ -34,10 +33,11 @@
 #include "jetstream/catalog/plan/server_load.h"
 #include "jetstream/catalog/route/leads.h"
 #include "jetstream/catalog/stream_buckets.h"
-#include "jetstream/config/read_replicas.h"
-#include "jetstream/index/filter_index.h"
-#include "jetstream/lifecycle/stream.h"
-#include "jetstream/lifecycle/stream_discard.h"
+#include "stream/call/call.h"
+#include "stream/config/read_replicas.h"
+#include "stream/index/filter_index.h"
+#include "stream/lifecycle/stream.h"
+#include "stream/lifecycle/stream_discard.h"
 
 typedef struct CatalogCluster CatalogCluster;
 /* The messages between the catalogs of servers; on the wire. */

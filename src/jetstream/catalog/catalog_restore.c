@@ -6,7 +6,6 @@
 #include "base/log.h"
 #include "base/utf8.h"
 #include "io/clock.h"
-#include "jetstream/archive/restore.h"
 #include "jetstream/catalog/bucket_settings.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/catalog_takeover.h"
@@ -17,7 +16,8 @@
 #include "jetstream/catalog/restore_report.h"
 #include "jetstream/catalog/restore_request.h"
 #include "jetstream/catalog/tombstones.h"
-#include "jetstream/config/s3_metadata.h"
+#include "stream/archive/restore.h"
+#include "stream/config/s3_metadata.h"
 
 enum {
     RESTORES_MAX = 64, /* at a time: over it, 10023 */

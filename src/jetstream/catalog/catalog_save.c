@@ -15,8 +15,8 @@
 #include "jetstream/catalog/keys/catalog_keys.h"
 #include "jetstream/catalog/meta/cluster_level.h"
 #include "jetstream/catalog/tombstones.h"
-#include "jetstream/config/versioning.h"
 #include "store/log/blob_table.h"
+#include "stream/config/versioning.h"
 
 enum {
     CLUSTERS_VERSION = 5,

@@ -7,7 +7,7 @@
 #include "jetstream/catalog/meta/catalog_cluster.h"
 #include "jetstream/catalog/meta/lone_member.h"
 #include "jetstream/catalog/meta/start_wait.h"
-#include "jetstream/lifecycle/stream_assignment.h"
+#include "stream/lifecycle/stream_assignment.h"
 
 static void start_stream(Catalog *catalog, const Asset *asset) {
     Worker *first = catalog->js->home;

@@ -2,17 +2,17 @@
 
 #include "base/log.h"
 #include "base/slice_list.h"
-#include "jetstream/call/restriction.h"
 #include "jetstream/catalog/bucket_change.h"
 #include "jetstream/catalog/meta/min_replicas.h"
 #include "jetstream/catalog/meta/read_request.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/super_cluster.h"
-#include "jetstream/config/audit.h"
-#include "jetstream/config/declared_config.h"
-#include "jetstream/config/s3_metadata.h"
-#include "jetstream/config/settings.h"
 #include "proto/headers.h"
+#include "stream/call/restriction.h"
+#include "stream/config/audit.h"
+#include "stream/config/declared_config.h"
+#include "stream/config/s3_metadata.h"
+#include "stream/config/settings.h"
 
 static void ignore_s3_values(const ApiCall *call, const StreamConfig *old, StreamConfig *config) {
     if (s3_metadata_ignore_values(config, old) && call->stage == API_ASKED)

@@ -2,7 +2,7 @@
 
 #include "base/mem.h"
 #include "jetstream/catalog/route/call_route.h"
-#include "jetstream/lifecycle/stream.h"
+#include "stream/lifecycle/stream.h"
 
 typedef struct Listings {
     Task task;            /* due while cost is not 0 */

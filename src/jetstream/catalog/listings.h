@@ -2,7 +2,7 @@
  * once. The others wait in order. They only read, so later requests may pass them. */
 #pragma once
 
-#include "jetstream/call/call.h"
+#include "stream/call/call.h"
 
 /* Costs, in units of about 100 ns. */
 enum {

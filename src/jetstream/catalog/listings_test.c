@@ -9,11 +9,11 @@
 #include <cmocka.h>
 
 #include "io/chore.h"
-#include "jetstream/call/call.h"
-#include "jetstream/call/jetstream_root.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "proto/base64.h"
 #include "rig/world.h"
+#include "stream/call/call.h"
+#include "stream/call/jetstream_root.h"
 
 enum { ASSETS = 300, REQUESTS = 200, STEPS_MAX = 1000 };
 

@@ -146,6 +146,6 @@ world_tests += files(
 )
 test(
   'stream_route_test',
-  executable('stream_route_test', 'route/stream_route_test.c', 'route/stream_route.c', '../config/assignment.c', dependencies: [base_dep, cmocka]),
+  executable('stream_route_test', 'route/stream_route_test.c', 'route/stream_route.c', '../../stream/config/assignment.c', dependencies: [base_dep, cmocka]),
   suite: 'unit',
 )

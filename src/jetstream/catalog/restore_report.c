@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "jetstream/archive/restore.h"
 #include "jetstream/catalog/meta/lone_member.h"
+#include "stream/archive/restore.h"
 
 /* Little-endian. */
 typedef struct __attribute__((packed)) RestoreReport {

@@ -1,7 +1,7 @@
 /* RestoreRequest: the body of STREAM.RESTORE. */
 #pragma once
 
-#include "jetstream/call/call.h"
+#include "stream/call/call.h"
 
 typedef struct RestoreRequest {
     StreamConfig *config;      /* owned */

@@ -3,10 +3,10 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/catalog/meta/reassign.h"
-#include "jetstream/config/settings.h"
-#include "jetstream/lifecycle/stream_answer.h"
-#include "jetstream/message/stream_wait.h"
-#include "jetstream/stream/stream_group.h"
+#include "stream/config/settings.h"
+#include "stream/lifecycle/stream_answer.h"
+#include "stream/message/stream_wait.h"
+#include "stream/write/stream_group.h"
 
 /* For the entry of an equal update. Then the call gets an entry of its own. */
 #define ENTRY_WAIT_NS ((int64_t)2 * NS_PER_S)

@@ -3,14 +3,14 @@
 #include "base/bytes.h"
 #include "base/sort.h"
 #include "jetstream/catalog/meta/meta_members.h"
-#include "jetstream/config/s3_metadata.h"
-#include "jetstream/config/sequence_jump.h"
-#include "jetstream/config/versioning.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
 #include "store/format/checkpoint.h"
 #include "store/format/replica_record.h"
 #include "store/tool/store_scan.h"
+#include "stream/config/s3_metadata.h"
+#include "stream/config/sequence_jump.h"
+#include "stream/config/versioning.h"
 
 enum {
     MEMBERS_VERSION = 3, /* of the catalog's state */

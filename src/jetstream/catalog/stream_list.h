@@ -1,8 +1,8 @@
 /* The streams of an account in the order of their names, for callers outside the catalog. */
 #pragma once
 
-#include "jetstream/call/jetstream_root.h"
-#include "jetstream/config/stream_config.h"
+#include "stream/call/jetstream_root.h"
+#include "stream/config/stream_config.h"
 
 typedef struct ListedStream {
     const StreamConfig *config; /* borrowed until the catalog changes */

@@ -4,8 +4,8 @@
 
 #include "base/limits.h"
 #include "base/mem.h"
-#include "jetstream/consumer/consumer_set.h"
-#include "jetstream/consumer/consumer_tier.h"
+#include "stream/consumer/consumer_set.h"
+#include "stream/consumer/consumer_tier.h"
 
 /* question  u64 its number | u8 kind | u16 account_len | account | u32 groups
  * answer    u64 number, then

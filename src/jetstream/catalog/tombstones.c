@@ -2,7 +2,7 @@
 
 #include "base/mem.h"
 #include "jetstream/catalog/meta/catalog_cluster.h"
-#include "jetstream/config/pattern_clash.h"
+#include "stream/config/pattern_clash.h"
 
 typedef struct Tombstone {
     Asset *asset;

@@ -1,17 +1,17 @@
 /* Answers HW.OBJECT.GET: a range of an object. */
 #include "base/mem.h"
-#include "jetstream/call/call.h"
-#include "jetstream/call/misspelt_fields.h"
 #include "jetstream/catalog/route/call_route.h"
 #include "jetstream/catalog/route/stream_route.h"
 #include "jetstream/extension/hw_api.h"
-#include "jetstream/message/messages.h"
-#include "jetstream/message/stream_wait.h"
 #include "jetstream/object/object_store.h"
-#include "jetstream/stream/expired.h"
-#include "jetstream/stream/object/chunk_walk.h"
 #include "proto/bucket.h"
 #include "proto/headers.h"
+#include "stream/call/call.h"
+#include "stream/call/misspelt_fields.h"
+#include "stream/message/messages.h"
+#include "stream/message/stream_wait.h"
+#include "stream/write/expired.h"
+#include "stream/write/object/chunk_walk.h"
 
 enum {
     FETCH_TRIES_MAX = 8,

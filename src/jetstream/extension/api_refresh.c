@@ -1,11 +1,11 @@
 /* Answers HW.TOUCH: a new time to live for a message or lease. */
-#include "jetstream/call/call.h"
 #include "jetstream/extension/hw_api.h"
 #include "jetstream/extension/lease.h"
 #include "jetstream/extension/stream_refresh.h"
-#include "jetstream/message/stream_subjects.h"
-#include "jetstream/stream/pub_headers.h"
 #include "proto/subject.h"
+#include "stream/call/call.h"
+#include "stream/message/stream_subjects.h"
+#include "stream/write/pub_headers.h"
 
 /* HW.TOUCH: another time to live for a key. */
 

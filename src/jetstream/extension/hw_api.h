@@ -2,8 +2,8 @@
 #pragma once
 
 #include "bus/extensions.h"
-#include "jetstream/call/call.h"
 #include "proto/headers.h"
+#include "stream/call/call.h"
 
 void api_on_hw_keys(ApiCall *call);
 void api_on_hw_object_get(ApiCall *call);

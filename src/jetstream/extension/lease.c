@@ -6,10 +6,10 @@
 #include "bus/extensions.h"
 #include "io/clock.h"
 #include "jetstream/extension/stream_refresh.h"
-#include "jetstream/index/packed.h"
-#include "jetstream/message/stream_subjects.h"
-#include "jetstream/stream/purge/delete_marker.h"
 #include "proto/subject.h"
+#include "stream/index/packed.h"
+#include "stream/message/stream_subjects.h"
+#include "stream/write/purge/delete_marker.h"
 
 enum { ENDS_PER_TICK = 1000, QUEUE_SLACK = 1024 };
 static const int64_t ns_per_second = 1000000000, retry_ns = 2000000000ll,

@@ -9,8 +9,8 @@
 #pragma once
 
 #include "bus/bus.h"
-#include "jetstream/index/ttl_queue.h"
-#include "jetstream/stream/lease_ops.h"
+#include "stream/index/ttl_queue.h"
+#include "stream/write/lease_ops.h"
 
 enum { LEASES_MAX = 1000000, LEASE_BIND_BYTES_MAX = 1024 };
 

@@ -6,8 +6,8 @@
 
 #include <cmocka.h>
 
-#include "jetstream/call/remote_request.h"
 #include "rig/world.h"
+#include "stream/call/remote_request.h"
 
 /* Leases, touches, transactions and schedules beside each setting that removes messages. */
 

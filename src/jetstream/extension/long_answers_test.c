@@ -8,10 +8,10 @@
 
 #include <cmocka.h>
 
-#include "jetstream/index/msg_index.h"
-#include "jetstream/index/subject_index.h"
 #include "rig/world.h"
 #include "rig/wrap.h"
+#include "stream/index/msg_index.h"
+#include "stream/index/subject_index.h"
 
 enum { MESSAGES = 30000, STEPS = 120 /* any of the jobs is over by then */ };
 

@@ -10,9 +10,9 @@
 #include "io/disk.h"
 #include "jetstream/extension/lease.h"
 #include "jetstream/extension/stream_refresh.h"
-#include "jetstream/message/messages_private.h"
-#include "jetstream/stream/expired.h"
 #include "rig/world_index_file.h"
+#include "stream/message/messages_private.h"
+#include "stream/write/expired.h"
 
 /* What our extensions keep beside the messages, in checkpoints. */
 

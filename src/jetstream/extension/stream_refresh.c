@@ -7,10 +7,10 @@
 
 #include "base/bytes.h"
 #include "base/log.h"
-#include "jetstream/call/call.h"
-#include "jetstream/consumer/touch_feed.h"
 #include "jetstream/extension/lease.h"
-#include "jetstream/stream/expiry/overdue_write.h"
+#include "stream/call/call.h"
+#include "stream/consumer/touch_feed.h"
+#include "stream/write/expiry/overdue_write.h"
 
 enum { REFRESH_BYTES = 16 };
 enum { REFRESH_KEEPS_LEASES = 0x01 }; /* Record.flags */

@@ -2,7 +2,7 @@
  * (docs/reference/extensions.md). */
 #pragma once
 
-#include "jetstream/message/stream_read.h"
+#include "stream/message/stream_read.h"
 
 typedef struct RefreshRequest {
     Slice subject;

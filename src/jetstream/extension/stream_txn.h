@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "jetstream/stream/batch/txn_decide.h"
+#include "stream/write/batch/txn_decide.h"
 
 typedef struct Txn Txn;
 

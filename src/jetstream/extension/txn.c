@@ -5,16 +5,16 @@
 
 #include "base/mem.h"
 #include "io/clock.h"
-#include "jetstream/call/call.h"
-#include "jetstream/call/restriction.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/catalog/route/call_route.h"
 #include "jetstream/extension/txn_cluster.h"
-#include "jetstream/stream/batch/stream_batch.h"
-#include "jetstream/stream/batch/txn_state.h"
-#include "jetstream/stream/usage.h"
 #include "journal/outcomes.h"
 #include "journal/store_space.h"
+#include "stream/call/call.h"
+#include "stream/call/restriction.h"
+#include "stream/write/batch/stream_batch.h"
+#include "stream/write/batch/txn_state.h"
+#include "stream/write/usage.h"
 
 struct Txn {
     Link link; /* in Txns.waiting */

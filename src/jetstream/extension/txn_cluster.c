@@ -2,18 +2,18 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "jetstream/call/advisory.h"
 #include "jetstream/catalog/route/call_route.h"
 #include "jetstream/catalog/route/commit_relay.h"
 #include "jetstream/extension/txn_step.h"
-#include "jetstream/index/packed.h"
-#include "jetstream/lifecycle/stream_assignment.h"
-#include "jetstream/stream/batch/txn_decide.h"
-#include "jetstream/stream/batch/txn_state.h"
-#include "jetstream/stream/publish_queue.h"
-#include "jetstream/stream/purge/delete_marker.h"
 #include "journal/raft/replica.h"
 #include "proto/json_members.h"
+#include "stream/call/advisory.h"
+#include "stream/index/packed.h"
+#include "stream/lifecycle/stream_assignment.h"
+#include "stream/write/batch/txn_decide.h"
+#include "stream/write/batch/txn_state.h"
+#include "stream/write/publish_queue.h"
+#include "stream/write/purge/delete_marker.h"
 
 /* A stream's clock follows that of the previous step if this is ahead by less. */
 #define CLOCK_SKEW_NS_MAX ((int64_t)1 * NS_PER_S)

@@ -1,5 +1,5 @@
 /* Transactions in a cluster: takes a TxnStep from the leader of one stream to the next.
- * stream/batch/txn_state.h describes the protocol. No server keeps anything of a transaction but
+ * write/batch/txn_state.h describes the protocol. No server keeps anything of a transaction but
  * what its streams have applied. */
 #pragma once
 

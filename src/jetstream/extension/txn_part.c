@@ -1,11 +1,11 @@
 /* A transaction's part on the home of one stream: decides it, then stores or drops it. */
 #include "jetstream/extension/stream_txn.h"
-#include "jetstream/lifecycle/stream_offline.h"
-#include "jetstream/stream/batch/stream_batch.h"
-#include "jetstream/stream/expiry/overdue_write.h"
-#include "jetstream/stream/loss/stream_outcome.h"
-#include "jetstream/stream/purge/delete_marker.h"
-#include "jetstream/stream/usage.h"
+#include "stream/lifecycle/stream_offline.h"
+#include "stream/write/batch/stream_batch.h"
+#include "stream/write/expiry/overdue_write.h"
+#include "stream/write/loss/stream_outcome.h"
+#include "stream/write/purge/delete_marker.h"
+#include "stream/write/usage.h"
 
 static Stream *stream_of(const Worker *here, const TxnPart *part) {
     return map64_get(&((JetStream *)here->jetstream)->streams, part->group);

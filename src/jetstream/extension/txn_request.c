@@ -1,14 +1,14 @@
 /* Reads the request for a transaction, and answers it. */
-#include "jetstream/call/call.h"
-#include "jetstream/call/misspelt_fields.h"
-#include "jetstream/call/misspelt_headers.h"
-#include "jetstream/call/restriction.h"
 #include "jetstream/extension/txn.h"
 #include "proto/base64.h"
 #include "proto/bucket.h"
 #include "proto/headers.h"
 #include "proto/json.h"
 #include "proto/subject.h"
+#include "stream/call/call.h"
+#include "stream/call/misspelt_fields.h"
+#include "stream/call/misspelt_headers.h"
+#include "stream/call/restriction.h"
 
 typedef struct OpRow {
     Slice stream, bucket, key, subject, op, value, text;

@@ -1,6 +1,6 @@
 #include "jetstream/extension/txn_step.h"
 
-#include "jetstream/index/packed.h"
+#include "stream/index/packed.h"
 
 #define CLIENT_NUMBERS(client)                                                                     \
     {                                                                                              \

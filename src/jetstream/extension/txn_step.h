@@ -5,9 +5,9 @@
  * TxnStep.client, in the order of their declaration | operations. */
 #pragma once
 
-#include "jetstream/call/call.h"
 #include "jetstream/extension/txn.h"
-#include "jetstream/stream/batch/txn_entry.h"
+#include "stream/call/call.h"
+#include "stream/write/batch/txn_entry.h"
 
 /* On the wire: the values stay. */
 typedef enum TxnPhase {

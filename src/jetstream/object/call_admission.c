@@ -1,10 +1,10 @@
 #include "jetstream/object/call_admission.h"
 
-#include "jetstream/index/packed.h"
 #include "jetstream/object/bucket/list_walk.h"
 #include "jetstream/object/object_memory.h"
 #include "jetstream/object/read/read_verbs.h"
 #include "jetstream/object/write/chunk_writer.h"
+#include "stream/index/packed.h"
 
 enum { CALL_BYTES = 2 * 1024, SMALL_CALL_BYTES_MAX = 16 * 1024, PAGE_BYTES = 1024 * 1024 };
 

@@ -8,9 +8,9 @@
 #include "base/arena.h"
 #include "base/buf.h"
 #include "bus/bus.h"
-#include "jetstream/config/bucket_policy.h"
-#include "jetstream/config/lifecycle_rules.h"
 #include "jetstream/object/digests.h"
+#include "stream/config/bucket_policy.h"
+#include "stream/config/lifecycle_rules.h"
 
 /* Sent between servers: the values stay. */
 typedef enum ObjectStatus {

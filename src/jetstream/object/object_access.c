@@ -4,13 +4,13 @@
 
 #include "bus/extensions.h"
 #include "bus/rights.h"
-#include "jetstream/call/restriction.h"
 #include "jetstream/catalog/bucket_settings.h"
-#include "jetstream/client/requests.h"
-#include "jetstream/config/s3_metadata.h"
-#include "jetstream/config/versioning.h"
 #include "proto/bucket.h"
 #include "proto/grants/bucket_grants.h"
+#include "stream/call/restriction.h"
+#include "stream/client/requests.h"
+#include "stream/config/s3_metadata.h"
+#include "stream/config/versioning.h"
 
 /* A copy of an ObjectAccess may have gone on to another bucket. */
 static bool has_rules(const ObjectAccess *access) {

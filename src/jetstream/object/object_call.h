@@ -12,9 +12,9 @@
  * (object_fence.h). */
 #pragma once
 
-#include "jetstream/call/call.h"
 #include "jetstream/object/object.h"
-#include "jetstream/stream/object/write_receipts.h"
+#include "stream/call/call.h"
+#include "stream/write/object/write_receipts.h"
 
 /* Bytes of an object, passed by reference within a server. */
 typedef struct ObjectChunk {

@@ -8,13 +8,13 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
-#include "jetstream/index/packed.h"
 #include "jetstream/object/object_call_private.h"
 #include "jetstream/object/object_service.h"
 #include "jetstream/object/write/chunk_writer.h"
-#include "jetstream/stream/object/object_closing.h"
-#include "jetstream/stream/object/object_state.h"
 #include "rig/world.h"
+#include "stream/index/packed.h"
+#include "stream/write/object/object_closing.h"
+#include "stream/write/object/object_state.h"
 
 /* Calls and their steps on two workers, with verbs of the test's own. */
 

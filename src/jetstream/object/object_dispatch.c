@@ -2,12 +2,12 @@
 #include "jetstream/catalog/route/call_route.h"
 #include "jetstream/catalog/route/read_route.h"
 #include "jetstream/catalog/route/stream_route.h"
-#include "jetstream/consumer/consumer_stream.h"
-#include "jetstream/message/stream_wait.h"
 #include "jetstream/object/object_fence.h"
 #include "jetstream/object/object_service.h"
-#include "jetstream/stream/object/object_state.h"
-#include "jetstream/stream/stream_write.h"
+#include "stream/consumer/consumer_stream.h"
+#include "stream/message/stream_wait.h"
+#include "stream/write/object/object_state.h"
+#include "stream/write/stream_write.h"
 
 /* A stream without subscriptions does not tell when its congestion ends. */
 #define QUEUE_LOOK_NS ((uint64_t)100 * NS_PER_MS)

@@ -2,8 +2,8 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
-#include "jetstream/message/stream_wait.h"
-#include "jetstream/stream/object/object_state.h"
+#include "stream/message/stream_wait.h"
+#include "stream/write/object/object_state.h"
 
 /* From the send to the deadline. It doubles whenever a leader has found it too short. */
 #define FENCE_NS ((uint64_t)4 * NS_PER_S)

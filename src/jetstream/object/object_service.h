@@ -1,7 +1,7 @@
 /* The calls of object_call.h on one worker, for its set-up and for the links to other servers. */
 #pragma once
 
-#include "jetstream/call/jetstream_root.h"
+#include "stream/call/jetstream_root.h"
 
 /* No client can send it: other requests between servers begin with "$JS.". */
 #define OBJECT_CALL_SUBJECT LIT("object")

@@ -1,18 +1,18 @@
 #include "jetstream/object/object_store.h"
 
 #include "base/mem.h"
-#include "jetstream/index/packed.h"
-#include "jetstream/message/stream_index.h"
-#include "jetstream/message/stream_subjects.h"
 #include "jetstream/object/object_fence.h"
-#include "jetstream/stream/batch/txn_decide.h"
-#include "jetstream/stream/batch/txn_state.h"
-#include "jetstream/stream/expired.h"
-#include "jetstream/stream/object/object_closing.h"
-#include "jetstream/stream/purge/delete_marker.h"
-#include "jetstream/stream/stream_propose.h"
-#include "jetstream/stream/usage.h"
 #include "proto/subject.h"
+#include "stream/index/packed.h"
+#include "stream/message/stream_index.h"
+#include "stream/message/stream_subjects.h"
+#include "stream/write/batch/txn_decide.h"
+#include "stream/write/batch/txn_state.h"
+#include "stream/write/expired.h"
+#include "stream/write/object/object_closing.h"
+#include "stream/write/purge/delete_marker.h"
+#include "stream/write/stream_propose.h"
+#include "stream/write/usage.h"
 
 /* A message may leave the cache, or be replaced, before it is read. Then OBJECT_NOT_DONE. */
 enum { FETCHES_MAX = 32 };

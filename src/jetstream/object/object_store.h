@@ -4,9 +4,9 @@
  * calls `then` with call NULL. `then` may run before the function that begins the step returns. */
 #pragma once
 
-#include "jetstream/message/stream_read.h"
 #include "jetstream/object/object_call.h"
-#include "jetstream/stream/batch/txn_entry.h"
+#include "stream/message/stream_read.h"
+#include "stream/write/batch/txn_entry.h"
 
 #define OBJECT_PRIVATE_PREFIX "$HW."
 

@@ -1,7 +1,7 @@
 #include "jetstream/object/object_wire.h"
 
 #include "base/limits.h"
-#include "jetstream/index/packed.h"
+#include "stream/index/packed.h"
 
 enum { FRAME_ANSWER = 1, FRAME_FENCED = 2, FRAME_KINDS = 4 };
 

@@ -3,8 +3,8 @@
 #pragma once
 
 #include "io/worker.h"
-#include "jetstream/call/jetstream_root.h"
 #include "journal/journal.h"
+#include "stream/call/jetstream_root.h"
 
 /* Set-up: opens the store, replays it, creates streams on their homes and the API ports. options
  * stays the caller's and must live on. Logs what recovery found. The same errors as log_open. */

@@ -1,8 +1,8 @@
 /* The messages of a cluster's takeover. Each may be lost: statuses are repeated, and they prompt
  * the others. */
 #include "base/hash.h"
-#include "jetstream/index/packed.h"
 #include "jetstream/takeover/cluster_takeover_private.h"
+#include "stream/index/packed.h"
 
 enum { PIECE_BYTES = 256 * 1024, INVENTORY_BYTES_MAX = 1 << 30 };
 

@@ -1,8 +1,8 @@
 #include "jetstream/takeover/inventory.h"
 
 #include "base/log.h"
-#include "jetstream/index/packed.h"
 #include "jetstream/takeover/nats_meta.h"
+#include "stream/index/packed.h"
 
 /* ---- encoding: cluster, peers, term and index, then items to the end; all packed ---- */
 

@@ -2,8 +2,8 @@
  * members exchange these to find the newest replica of each stream and consumer. */
 #pragma once
 
-#include "jetstream/call/remote_request.h"
 #include "jetstream/takeover/takeover.h"
+#include "stream/call/remote_request.h"
 
 typedef struct Inventory Inventory;
 

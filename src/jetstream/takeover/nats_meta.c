@@ -2,11 +2,11 @@
 
 #include "base/bytes.h"
 #include "io/disk.h"
-#include "jetstream/call/remote_request.h"
 #include "jetstream/takeover/nats_stream.h"
 #include "proto/filestore.h"
 #include "proto/s2.h"
 #include "store/format/path.h"
+#include "stream/call/remote_request.h"
 
 enum {
     FILE_BYTES_MAX = 1 << 30,

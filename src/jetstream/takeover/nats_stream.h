@@ -5,10 +5,10 @@
  * tell (nats_live.h). Damage costs what it hit: it is noted, and what is behind it is read. */
 #pragma once
 
-#include "jetstream/config/stream_config.h"
 #include "jetstream/takeover/nats_store.h"
 #include "proto/archive.h"
 #include "store/format/cipher.h"
+#include "stream/config/stream_config.h"
 
 /* What was read so far. */
 typedef struct NatsReport {

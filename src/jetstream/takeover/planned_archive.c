@@ -1,8 +1,8 @@
 #include "jetstream/takeover/planned_archive.h"
 
 #include "base/log.h"
-#include "jetstream/config/consumer_config.h"
 #include "proto/json_members.h"
+#include "stream/config/consumer_config.h"
 
 /* The config with "Created", as the files of nats-server have it. It must have been parsed. */
 static Slice with_creation(PlannedArchive *archive, const InventoryItem *assignment) {

@@ -6,8 +6,8 @@
 #pragma once
 
 #include "io/offload.h"
-#include "jetstream/archive/restore.h"
 #include "jetstream/takeover/takeover_plan.h"
+#include "stream/archive/restore.h"
 
 typedef enum PlannedPhase {
     PLANNED_OPENING,

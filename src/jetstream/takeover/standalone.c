@@ -1,15 +1,15 @@
 #include "jetstream/takeover/standalone.h"
 
-#include "jetstream/archive/snapshot_read.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/catalog/store_summary.h"
-#include "jetstream/lifecycle/stream.h"
 #include "jetstream/takeover/standalone_txn.h"
 #include "jetstream/takeover/takeover_world.h"
 #include "journal/raft/replica_renew.h"
 #include "journal/retire.h"
 #include "proto/json_members.h"
 #include "proto/s2.h"
+#include "stream/archive/snapshot_read.h"
+#include "stream/lifecycle/stream.h"
 
 enum { PART_BYTES = 1024 * 1024 };
 

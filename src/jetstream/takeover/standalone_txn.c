@@ -1,7 +1,7 @@
 #include "jetstream/takeover/standalone_txn.h"
 
-#include "jetstream/stream/batch/txn_state.h"
 #include "store/tool/store_check.h"
+#include "stream/write/batch/txn_state.h"
 
 static void report(StandaloneStream *one, Slice other, const char *why) {
     if (one->report->problem_count++)

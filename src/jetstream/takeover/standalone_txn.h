@@ -1,10 +1,10 @@
-/* Ends the transactions that were under way in a member's store (stream/batch/txn_state.h), from
+/* Ends the transactions that were under way in a member's store (write/batch/txn_state.h), from
  * what its own streams know. Each replica has its own leader, so one may be behind the others. */
 #pragma once
 
 #include "base/map.h"
-#include "jetstream/stream/stream_write.h"
 #include "jetstream/takeover/nats_stream.h"
+#include "stream/write/stream_write.h"
 
 typedef struct StandaloneStream {
     Stream *stream;     /* retired, with all of its log applied */

@@ -6,11 +6,11 @@
 #pragma once
 
 #include "io/atomic_count.h"
-#include "jetstream/archive/restore.h"
 #include "jetstream/catalog/keys/stored_key.h"
 #include "jetstream/start/jetstream.h"
 #include "jetstream/takeover/nats_stream.h"
 #include "journal/progress.h"
+#include "stream/archive/restore.h"
 
 /* A stream that comes from elsewhere than the files of nats-server (standalone.h). */
 typedef struct TakeoverArchive {

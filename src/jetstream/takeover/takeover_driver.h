@@ -3,8 +3,8 @@
 #pragma once
 
 #include "bus/bus.h"
-#include "jetstream/archive/restore.h"
 #include "jetstream/takeover/takeover.h"
+#include "stream/archive/restore.h"
 
 typedef struct TakeoverDriver {
     LocalArchives archives; /* first; for the options of its JetStream */

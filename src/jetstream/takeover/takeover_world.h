@@ -2,8 +2,8 @@
  * For the files of this folder. */
 #pragma once
 
-#include "jetstream/archive/restore.h"
 #include "jetstream/takeover/takeover.h"
+#include "stream/archive/restore.h"
 
 typedef struct TakeoverWorld {
     Worker **all;

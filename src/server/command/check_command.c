@@ -7,11 +7,11 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "jetstream/catalog/store_summary.h"
-#include "jetstream/stream/roster.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
 #include "server/command/trial_start.h"
 #include "server/store_needs.h"
+#include "stream/write/roster.h"
 
 /* --- names of streams --- */
 

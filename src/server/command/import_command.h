@@ -7,7 +7,7 @@
 #pragma once
 
 #include "cli/arguments.h"
-#include "jetstream/config/jetstream_options.h"
+#include "stream/config/jetstream_options.h"
 
 int import_command_run(const Arguments *arguments);
 /* A command makes a store with a JetStream that has these options. They borrow key, which may be

@@ -1,9 +1,9 @@
 #include "server/command/object_check.h"
 
 #include "jetstream/object/digests.h"
-#include "jetstream/stream/object/version_guard.h"
 #include "proto/base64.h"
 #include "proto/bucket.h"
+#include "stream/write/object/version_guard.h"
 
 /* The chunks of one nuid. They precede its metadata, which several messages may have. */
 typedef struct Content {

@@ -6,7 +6,6 @@
 #include "io/clock.h"
 #include "io/process.h"
 #include "jetstream/catalog/store_summary.h"
-#include "jetstream/config/s3_metadata.h"
 #include "jetstream/takeover/standalone.h"
 #include "proto/bucket.h"
 #include "proto/json_members.h"
@@ -19,6 +18,7 @@
 #include "server/command/repository_private.h"
 #include "server/command/work_dir.h"
 #include "store/format/path.h"
+#include "stream/config/s3_metadata.h"
 
 typedef struct Counts {
     uint64_t messages, bytes, objects, consumers, last_seq;

@@ -6,10 +6,10 @@
 #include "base/log.h"
 #include "io/child.h"
 #include "io/disk_dry_run.h"
-#include "jetstream/message/stream_read.h"
 #include "jetstream/start/jetstream.h"
 #include "server/command/import_command.h"
 #include "store/tool/store_scan.h"
+#include "stream/message/stream_read.h"
 
 static void print_error(LogLevel level, const char *event, const char *facts) {
     Buf line = {0};

@@ -4,11 +4,11 @@
 #include "base/limits.h"
 #include "base/utf8.h"
 #include "io/clock.h"
-#include "jetstream/config/lifecycle_rules.h"
 #include "jetstream/object/bucket/declared_bucket.h"
 #include "proto/bucket.h"
 #include "proto/timefmt_period.h"
 #include "server/config/directive.h"
+#include "stream/config/lifecycle_rules.h"
 
 #define BUCKETS_VARIABLE "HOLDWATER_BUCKETS"
 

@@ -1,6 +1,6 @@
 /* The flag of an entry whose messages only mark keys or objects as deleted. Such an entry passes
  * storage limits and a full disk, as a purge does. The leader sets the flag
- * (jetstream/stream/purge/delete_marker.h), so followers and replays need not judge the entry. */
+ * (stream/write/purge/delete_marker.h), so followers and replays need not judge the entry. */
 #pragma once
 
 #include "store/format/record.h"

@@ -32,14 +32,14 @@ typedef enum RecordType {
     RECORD_STREAM_CONFIG =
         10, /* group: stream. A change of its config, in order with its messages; payload: JSON */
     RECORD_COPY = 11, /* group: stream. A message of another stream (mirror, source), or a restored
-                         one: subject, headers; payload: prefix (jetstream/message/copy_entry.h),
+                         one: subject, headers; payload: prefix (stream/message/copy_entry.h),
                          the message's */
     RECORD_SKIP = 12, /* group: stream. Sequences that hold nothing; payload: u64 the last of them,
                          i64 time_ns of that one */
     RECORD_CONSUMER_RESTORE = 13, /* group: stream. One consumer with its state; payload as in a
                                      checkpoint (consumer_state.c) */
     RECORD_OUTCOMES = 14,         /* a note of OUTCOME_GROUP (store/format/outcome_note.h) */
-    RECORD_JUMP = 17, /* group: stream. It was restored or rescued (stream/stream_jump.c) */
+    RECORD_JUMP = 17, /* group: stream. It was restored or rescued (write/stream_jump.c) */
     RECORD_COUNTER_BASE =
         20, /* group: stream. subject; payload: last seq, total and sources of its counter */
     RECORD_BATCH = 30,   /* group: stream. payload: RECORD_PUBLISH records with index 0, one behind
@@ -54,15 +54,15 @@ typedef enum RecordType {
                            account */
     RECORD_MOVED = 32, /* group: stream. Records of its messages as they stood elsewhere in the log,
                           one behind the other; headers: which and where
-                          (jetstream/message/moved_entry.h). Each can be read by its own place. Type
+                          (stream/message/moved_entry.h). Each can be read by its own place. Type
                           and group of a record that nobody reads (RECORD_FILLER_GROUP) too */
     RECORD_FRAME = 33, /* group: stream. As RECORD_MOVED, the records compressed
-                          (jetstream/message/frame_entry.h). A place in it has LOG_POSITION_FRAME */
+                          (stream/message/frame_entry.h). A place in it has LOG_POSITION_FRAME */
     RECORD_SHARED = 35,        /* a note: messages refer to blobs from now on
-                                  (jetstream/compact/stream_move_share.c) */
+                                  (stream/compact/stream_move_share.c) */
     RECORD_SCHEDULE_FIRE = 22, /* group: stream. payload: seq of a schedule, i64 when it is due
                                   next; the next entry is its message (RECORD_FIRED) */
-    /* Transactions in a cluster (jetstream/stream/batch/txn_entry.h). group: stream. payload: as of
+    /* Transactions in a cluster (stream/write/batch/txn_entry.h). group: stream. payload: as of
        RECORD_BATCH. */
     RECORD_TXN = 23,         /* a transaction within the stream */
     RECORD_TXN_PART = 24,    /* the stream's part of a transaction over several streams */
@@ -134,7 +134,7 @@ enum {
 /* Record.flags of RECORD_BLOB. */
 enum {
     RECORD_BLOB_INSTEAD = 0x01, /* of one that lies elsewhere: it moves */
-    RECORD_BLOB_PACKED = 0x02,  /* compressed (jetstream/message/blob_entry.h) */
+    RECORD_BLOB_PACKED = 0x02,  /* compressed (stream/message/blob_entry.h) */
 };
 /* No group has this id. */
 #define RECORD_FILLER_GROUP UINT32_MAX
@@ -155,7 +155,7 @@ enum { LOG_POSITION_OFFSET_BITS = 28 };
 
 /* A LogPosition in an index with this bit: the record is in the RECORD_FRAME entry that lies there,
  * found by its sequence. Entries lie at multiples of 8: the lowest bits say what it counts as
- * (jetstream/message/frame_entry.h). */
+ * (stream/message/frame_entry.h). */
 #define LOG_POSITION_FRAME (1ull << 61)
 enum { LOG_POSITION_SHARE_MASK = 7 };
 static inline LogPosition log_position_of(uint64_t segment, uint64_t offset) {

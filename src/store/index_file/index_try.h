@@ -3,7 +3,7 @@
  *
  * So at each look-up, that function must own nothing that its cookie does not lead to, and must
  * have made no change that a second run would repeat. The readers of store/index_file and
- * jetstream/index keep to this. Calls may be nested, on any thread. */
+ * stream/index keep to this. Calls may be nested, on any thread. */
 #pragma once
 
 #include "store/index_file/index_stack.h"

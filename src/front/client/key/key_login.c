@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "front/client/client_private.h"
 #include "jetstream/catalog/keys/key_cache.h"
-#include "jetstream/client/requests.h"
+#include "stream/client/requests.h"
 
 /* Less than the margin that a revocation adds to a lease. */
 #define CHECK_INTERVAL_NS ((uint64_t)250 * NS_PER_MS)

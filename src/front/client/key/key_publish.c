@@ -1,9 +1,9 @@
 #include "front/client/key/key_publish.h"
 
-#include "jetstream/client/requests.h"
 #include "proto/grants/bucket_grants.h"
 #include "proto/grants/key_grants.h"
 #include "proto/subject.h"
+#include "stream/client/requests.h"
 
 static bool refuse(KeyPublish *publish, Slice why) {
     publish->error = restriction_error(why);

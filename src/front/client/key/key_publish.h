@@ -1,10 +1,10 @@
 /* Checks what a publish with a stored key asks for beyond its subject. It runs on the client's
  * worker, the only one that knows the key. What depends on a stream's state becomes a header of
- * jetstream/call/restriction.h. */
+ * stream/call/restriction.h. */
 #pragma once
 
 #include "front/client/key/key_rights.h"
-#include "jetstream/call/restriction.h"
+#include "stream/call/restriction.h"
 
 /* A check may replace reply, headers and payload by copies that live for the turn. */
 typedef struct KeyPublish {

@@ -5,8 +5,8 @@
 #include "bus/import.h"
 #include "bus/mail_credit.h"
 #include "jetstream/catalog/catalog.h"
-#include "jetstream/index/prefix_filter.h"
 #include "proto/subject.h"
+#include "stream/index/prefix_filter.h"
 
 enum { QUESTION_UNITS = WORKER_BUDGET / 1024 };
 

@@ -1,11 +1,11 @@
 /* The bodies of a stored key's requests. One that cannot be read is refused here, since the server
  * that handles it may be less strict. */
 #include "front/client/key/key_publish.h"
-#include "jetstream/config/consumer_config.h"
-#include "jetstream/config/settings.h"
 #include "proto/bucket.h"
 #include "proto/grants/bucket_grants.h"
 #include "proto/subject.h"
+#include "stream/config/consumer_config.h"
+#include "stream/config/settings.h"
 
 typedef struct Body {
     Slice subjects_filter, filter, bind;

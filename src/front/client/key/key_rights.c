@@ -6,11 +6,11 @@
 #include "base/sort.h"
 #include "base/vec.h"
 #include "jetstream/api/consumer_route.h"
-#include "jetstream/client/requests.h"
 #include "proto/bucket.h"
 #include "proto/grants/bucket_grants.h"
 #include "proto/grants/key_grants.h"
 #include "proto/subject.h"
+#include "stream/client/requests.h"
 
 enum { ANY = 0, READ = BUCKET_ACCESS_READ, WRITE = BUCKET_ACCESS_WRITE, OWN = BUCKET_ACCESS_OWN };
 

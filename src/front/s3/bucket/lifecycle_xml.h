@@ -4,7 +4,7 @@
 #include "base/rand.h"
 #include "front/s3/s3_fault.h"
 #include "front/s3/s3_xml.h"
-#include "jetstream/config/lifecycle_rules.h"
+#include "stream/config/lifecycle_rules.h"
 
 /* Also checks them. root may be NULL. They lie in arena and in the tree. A rule without an ID gets
  * a random one. */

@@ -2,7 +2,7 @@
 
 #include "front/s3/bucket/lifecycle_xml.h"
 #include "front/s3/bucket/s3_bucket_request.h"
-#include "jetstream/config/versioning.h"
+#include "stream/config/versioning.h"
 
 #define USUAL_TRANSITION_MINIMUM LIT("all_storage_classes_128K")
 

@@ -4,8 +4,8 @@
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/placeholder.h"
 #include "jetstream/catalog/plan/plan_status.h"
-#include "jetstream/config/sequence_jump.h"
 #include "proto/json_members.h"
+#include "stream/config/sequence_jump.h"
 
 typedef enum StreamPhase {
     PHASE_UNCONCERNED,

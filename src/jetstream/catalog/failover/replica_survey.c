@@ -4,10 +4,10 @@
 
 #include "base/bytes.h"
 #include "io/round.h"
-#include "jetstream/lifecycle/stream_assignment.h"
-#include "jetstream/stream/batch/txn_state.h"
 #include "journal/raft/replica_renew.h"
 #include "journal/raft/replica_status.h"
+#include "stream/lifecycle/stream_assignment.h"
+#include "stream/write/batch/txn_state.h"
 
 typedef struct __attribute__((packed)) Question {
     uint64_t number;

@@ -3,7 +3,7 @@
  * archive, and each second while there are any. On the catalog's worker. */
 #pragma once
 
-#include "jetstream/call/jetstream_root.h"
+#include "stream/call/jetstream_root.h"
 
 typedef struct ArchiveWatch ArchiveWatch;
 

@@ -2,7 +2,7 @@
  * degraded, and once when that is over. On the catalog's worker. */
 #pragma once
 
-#include "jetstream/call/jetstream_root.h"
+#include "stream/call/jetstream_root.h"
 
 /* Zero-initialised at the start. The fingerprint of a healthy cluster is 0. */
 typedef struct DiagnosisLog {

@@ -3,8 +3,8 @@
 #include <ctype.h>
 
 #include "base/sort.h"
-#include "jetstream/index/packed.h"
 #include "proto/json_members.h"
+#include "stream/index/packed.h"
 
 enum {
     OF_KIND_MAX = 16,      /* further ones are counted */

@@ -11,8 +11,8 @@
 #include "jetstream/catalog/meta/membership.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/start_wait.h"
-#include "jetstream/lifecycle/stream_offline.h"
 #include "journal/offline.h"
+#include "stream/lifecycle/stream_offline.h"
 
 #define SLOW_DISK ", as this server's disk is slow or hangs"
 

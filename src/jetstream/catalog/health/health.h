@@ -12,7 +12,7 @@
 #pragma once
 
 #include "base/vec.h"
-#include "jetstream/call/jetstream_root.h"
+#include "stream/call/jetstream_root.h"
 
 /* Further streams are counted and not named. */
 enum { HEALTH_STREAMS_MAX = 16 };

@@ -4,14 +4,14 @@
 #include "base/mem.h"
 #include "io/chore.h"
 #include "io/clock.h"
-#include "jetstream/call/advisory.h"
-#include "jetstream/call/group_view.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/health/diagnosis.h"
-#include "jetstream/consumer/consumer_set.h"
-#include "jetstream/lifecycle/read_replica_view.h"
-#include "jetstream/lifecycle/stream_assignment.h"
 #include "proto/json_members.h"
+#include "stream/call/advisory.h"
+#include "stream/call/group_view.h"
+#include "stream/consumer/consumer_set.h"
+#include "stream/lifecycle/read_replica_view.h"
+#include "stream/lifecycle/stream_assignment.h"
 
 /* Between two looks for streams without a leader, and so between two advisories of one. */
 #define QUORUM_LOOK_NS ((uint64_t)10 * NS_PER_S)

@@ -2,7 +2,7 @@
  * They go to the stream's account and to the system account. */
 #pragma once
 
-#include "jetstream/call/jetstream_root.h"
+#include "stream/call/jetstream_root.h"
 
 /* On the stream's home: this server leads it now, and so its consumers. The advisories of many
  * consumers follow in steps. */

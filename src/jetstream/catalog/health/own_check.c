@@ -5,13 +5,13 @@
 #include "jetstream/catalog/health/health.h"
 #include "jetstream/catalog/keys/key_cache.h"
 #include "jetstream/catalog/meta/membership.h"
-#include "jetstream/lifecycle/stream_offline.h"
-#include "jetstream/source/source.h"
 #include "journal/maintenance/scrubber.h"
 #include "journal/offline.h"
 #include "journal/raft/replica_renew.h"
 #include "proto/timefmt.h"
 #include "store/index_file/index_file.h"
+#include "stream/lifecycle/stream_offline.h"
+#include "stream/source/source.h"
 
 #define MINUTE_NS ((int64_t)60 * NS_PER_S)
 /* A restore that takes longer is shown as the outage that it is. */

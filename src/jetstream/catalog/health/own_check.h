@@ -3,8 +3,8 @@
  * of this server. */
 #pragma once
 
-#include "jetstream/call/jetstream_root.h"
 #include "jetstream/catalog/health/findings.h"
+#include "stream/call/jetstream_root.h"
 
 /* In bytes. A size of 0 is not known. */
 typedef struct ResourceUse {

@@ -1,12 +1,12 @@
 /* Findings about limits at which writes are refused: when one is near, and when it is reached. */
 #include "base/arith.h"
 #include "jetstream/catalog/health/own_check.h"
-#include "jetstream/lifecycle/stream.h"
-#include "jetstream/stream/usage.h"
 #include "journal/store_memory.h"
 #include "journal/store_space.h"
 #include "journal/volume_room.h"
 #include "store/log/log_space.h"
+#include "stream/lifecycle/stream.h"
+#include "stream/write/usage.h"
 
 /* A volume that other programs fill is no finding while it has so much room, and more than the
  * store holds. */

@@ -3,7 +3,7 @@
 #include "base/bytes.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/health/server_summary.h"
-#include "jetstream/index/packed.h"
+#include "stream/index/packed.h"
 
 /* A longer lag is a fault, and so is any lag for this time after a server has returned. */
 #define BRIEF_LAG_NS ((uint64_t)10 * NS_PER_S)

@@ -11,11 +11,11 @@
 #include "jetstream/catalog/health/own_report.h"
 #include "jetstream/catalog/meta/catalog_cluster.h"
 #include "jetstream/catalog/meta/meta_members.h"
-#include "jetstream/lifecycle/stream_assignment.h"
-#include "jetstream/stream/batch/txn_state.h"
-#include "jetstream/stream/usage.h"
 #include "journal/offline.h"
 #include "proto/json.h"
+#include "stream/lifecycle/stream_assignment.h"
+#include "stream/write/batch/txn_state.h"
+#include "stream/write/usage.h"
 
 /* If a server lists so many replicas, the rest of them count as catching up. */
 enum { FAULTS_MAX = 8192 };

@@ -3,7 +3,7 @@
  */
 #pragma once
 
-#include "jetstream/call/jetstream_root.h"
+#include "stream/call/jetstream_root.h"
 
 /* Why a group cannot count on a server, or on its replica there. The values are on the wire. */
 typedef enum Fault {

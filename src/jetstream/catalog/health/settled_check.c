@@ -7,8 +7,8 @@
 #include "jetstream/catalog/health/own_report.h"
 #include "jetstream/catalog/meta/catalog_cluster.h"
 #include "jetstream/catalog/route/remote_ask.h"
-#include "jetstream/index/packed.h"
 #include "journal/raft/replica.h"
+#include "stream/index/packed.h"
 
 /* question  u64 its number | packed: account (len, bytes) | stream (len, bytes) |
  *           1 if it is for findings; earlier releases neither send nor read that

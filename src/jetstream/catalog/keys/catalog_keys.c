@@ -1,13 +1,13 @@
 #include "jetstream/catalog/keys/catalog_keys.h"
 
 #include "base/log.h"
-#include "jetstream/call/change_log.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/keys/key_api.h"
 #include "jetstream/catalog/keys/key_cache.h"
 #include "jetstream/catalog/keys/revocation.h"
 #include "jetstream/catalog/keys/s3_ports.h"
 #include "proto/grants/bucket_grants.h"
+#include "stream/call/change_log.h"
 
 size_t catalog_key_count(const Catalog *catalog) {
     return catalog->keys.by_id.len;

@@ -4,8 +4,8 @@
  * trace has it. A request that is repeated with the same xkey gets the same key. */
 #pragma once
 
-#include "jetstream/call/call.h"
 #include "jetstream/catalog/keys/stored_key.h"
+#include "stream/call/call.h"
 
 /* On any worker; each takes call. */
 void key_api_on_create(ApiCall *call);

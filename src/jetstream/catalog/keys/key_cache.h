@@ -9,8 +9,8 @@
  * keys that it has. */
 #pragma once
 
-#include "jetstream/call/jetstream_root.h"
 #include "jetstream/catalog/keys/stored_key.h"
+#include "stream/call/jetstream_root.h"
 
 #define KEY_LEASE_NS ((uint64_t)5 * NS_PER_S)
 

@@ -4,7 +4,7 @@
  * STREAM.DELETE finds the stream through none. */
 #pragma once
 
-#include "jetstream/call/call.h"
+#include "stream/call/call.h"
 
 /* No client can send it: other requests between servers begin with "$JS.". */
 #define BARRIER_SUBJECT LIT("barrier")

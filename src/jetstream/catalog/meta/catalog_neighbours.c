@@ -12,7 +12,7 @@
 #include "jetstream/catalog/meta/membership.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/super_cluster.h"
-#include "jetstream/stream/usage.h"
+#include "stream/write/usage.h"
 
 /* A report is little-endian. Behind its head come the cluster's name and the tags, each behind its
  * length, a ReportState, min_replicas (u8) and a ReportTail. Releases before 0.5.0 end after

@@ -2,7 +2,7 @@
  * elect, and from which one a rescue goes on. Pure functions. */
 #pragma once
 
-#include "jetstream/config/assignment.h"
+#include "stream/config/assignment.h"
 
 /* What a replica tells the meta leader; on the wire, little-endian. Sets of replicas are bits,
  * by their position in the assignment of that epoch. */

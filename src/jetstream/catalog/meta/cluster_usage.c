@@ -8,8 +8,8 @@
 #include "base/hash.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/meta/stream_sizes.h"
-#include "jetstream/lifecycle/stream_assignment.h"
-#include "jetstream/stream/usage.h"
+#include "stream/lifecycle/stream_assignment.h"
+#include "stream/write/usage.h"
 
 /* CATALOG_USAGE, little-endian: one for each account or tier, with the account's name behind it. */
 typedef struct __attribute__((packed)) UsageSaid {

@@ -6,10 +6,10 @@
 #pragma once
 
 #include "base/status.h"
-#include "jetstream/call/remote_request.h"
-#include "jetstream/config/assignment.h"
-#include "jetstream/config/server_room.h"
 #include "journal/raft/consensus.h"
+#include "stream/call/remote_request.h"
+#include "stream/config/assignment.h"
+#include "stream/config/server_room.h"
 
 typedef struct Members Members;
 

@@ -5,7 +5,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "jetstream/catalog/meta/super_cluster.h"
-#include "jetstream/lifecycle/stream_assignment.h"
+#include "stream/lifecycle/stream_assignment.h"
 
 /* An ordinary start is confirmed sooner, and logs nothing. */
 #define WARNING_NS ((uint64_t)3 * NS_PER_S)

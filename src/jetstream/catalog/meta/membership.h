@@ -10,7 +10,7 @@
  * On the catalog's worker. The other workers have the state in JetStream.membership. */
 #pragma once
 
-#include "jetstream/call/jetstream_root.h"
+#include "stream/call/jetstream_root.h"
 
 typedef struct Asset Asset;
 

@@ -6,12 +6,12 @@
 #include <string.h>
 
 #include "base/log.h"
-#include "jetstream/call/advisory.h"
 #include "jetstream/catalog/meta/catalog_cluster.h"
 #include "jetstream/catalog/meta/cluster_level.h"
 #include "jetstream/catalog/meta/membership.h"
-#include "jetstream/lifecycle/stream_assignment.h"
 #include "proto/json_members.h"
+#include "stream/call/advisory.h"
+#include "stream/lifecycle/stream_assignment.h"
 
 /* CATALOG_META_REPLICA, little-endian. */
 typedef struct __attribute__((packed)) MetaReplicaSaid {

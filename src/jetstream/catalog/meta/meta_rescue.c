@@ -7,7 +7,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/clock.h"
-#include "jetstream/call/advisory.h"
 #include "jetstream/catalog/meta/catalog_cluster.h"
 #include "jetstream/catalog/meta/cluster_history.h"
 #include "jetstream/catalog/meta/meta_members.h"
@@ -16,6 +15,7 @@
 #include "jetstream/catalog/meta/super_cluster.h"
 #include "jetstream/catalog/route/remote_ask.h"
 #include "proto/json_members.h"
+#include "stream/call/advisory.h"
 
 /* So long an operator's request holds. */
 #define REQUEST_NS ((uint64_t)300 * NS_PER_S)

@@ -1,7 +1,7 @@
 /* MetaView: the meta group as monitoring shows it. Taken on the catalog's worker; a plain value. */
 #pragma once
 
-#include "jetstream/call/group_view.h"
+#include "stream/call/group_view.h"
 
 typedef struct MetaView {
     bool is_clustered;    /* else the rest is zero: the server decides alone */

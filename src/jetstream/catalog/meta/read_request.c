@@ -1,7 +1,7 @@
 #include "jetstream/catalog/meta/read_request.h"
 
-#include "jetstream/client/requests.h"
 #include "proto/bucket.h"
+#include "stream/client/requests.h"
 
 static Slice default_of(const ApiCall *call) {
     return jetstream_limits(call->js->options, account_index(call->account))->read_replicas;

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "jetstream/catalog/catalog_private.h"
-#include "jetstream/config/settings.h"
+#include "stream/config/settings.h"
 
 /* For a new stream, or one that an update changes anyway. A config that does not mention read
  * replicas gets the account's default; then it returns true. A bucket with read replicas also gets

@@ -1,11 +1,11 @@
 #include "jetstream/catalog/meta/reassign.h"
 
 #include "base/mem.h"
-#include "jetstream/call/change_log.h"
 #include "jetstream/catalog/alternates.h"
 #include "jetstream/catalog/route/call_route.h"
-#include "jetstream/config/assignment_check.h"
-#include "jetstream/lifecycle/stream_assignment.h"
+#include "stream/call/change_log.h"
+#include "stream/config/assignment_check.h"
+#include "stream/lifecycle/stream_assignment.h"
 
 /* A restore leaves a stream without a group, whatever its config wants. Its first change records
  * that, since the next assignments look like those of any other stream. */

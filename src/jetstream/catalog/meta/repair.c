@@ -5,13 +5,13 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/clock.h"
-#include "jetstream/call/advisory.h"
 #include "jetstream/catalog/meta/meta_members.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/super_cluster.h"
-#include "jetstream/config/assignment_check.h"
-#include "jetstream/config/sequence_jump.h"
 #include "proto/json_members.h"
+#include "stream/call/advisory.h"
+#include "stream/config/assignment_check.h"
+#include "stream/config/sequence_jump.h"
 
 /* An entry that is not applied by then is proposed again. */
 #define PROPOSE_AGAIN_NS ((uint64_t)2 * NS_PER_S)

@@ -5,9 +5,9 @@
 #include "jetstream/catalog/meta/membership_step.h"
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/step_down.h"
-#include "jetstream/lifecycle/stream_assignment.h"
-#include "jetstream/stream/replica/stream_repair.h"
 #include "journal/raft/replica_renew.h"
+#include "stream/lifecycle/stream_assignment.h"
+#include "stream/write/replica/stream_repair.h"
 
 /* Under load a replica always lacks the newest entries. It has caught up if it gets each within
  * this time. */

@@ -12,8 +12,8 @@
 #include "jetstream/catalog/placeholder.h"
 #include "jetstream/catalog/plan/take_back.h"
 #include "jetstream/catalog/tombstones.h"
-#include "jetstream/config/s3_metadata.h"
-#include "jetstream/config/settings.h"
+#include "stream/config/s3_metadata.h"
+#include "stream/config/settings.h"
 
 /* ACCOUNT.STREAM.MOVE and its cancel have the account before the stream. */
 static bool names_account(const ApiCall *call) {

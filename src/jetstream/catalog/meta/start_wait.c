@@ -4,9 +4,9 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/catalog/meta/catalog_cluster.h"
-#include "jetstream/lifecycle/stream_assignment.h"
-#include "jetstream/stream/stream_write.h"
 #include "journal/raft/replica.h"
+#include "stream/lifecycle/stream_assignment.h"
+#include "stream/write/stream_write.h"
 
 /* Longer than an election takes. */
 #define START_WAIT_NS ((uint64_t)3 * NS_PER_S)

@@ -3,11 +3,11 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/catalog/catalog_private.h"
-#include "jetstream/lifecycle/stream_assignment.h"
-#include "jetstream/stream/handoff.h"
-#include "jetstream/stream/republish.h"
-#include "jetstream/stream/stream_subscriptions.h"
-#include "jetstream/stream/stream_write.h"
+#include "stream/lifecycle/stream_assignment.h"
+#include "stream/write/handoff.h"
+#include "stream/write/republish.h"
+#include "stream/write/stream_subscriptions.h"
+#include "stream/write/stream_write.h"
 
 #define POLL_NS      ((uint64_t)10 * NS_PER_MS)
 #define HAND_OVER_NS ((uint64_t)2 * NS_PER_S)
@@ -22,7 +22,7 @@ enum { LAG_ENTRIES_MAX = 1024 };
 
 typedef enum StepDownState {
     STEP_WAITING,      /* for the end of a handoff that has failed */
-    STEP_HANDING_OFF,  /* stream/handoff.h */
+    STEP_HANDING_OFF,  /* write/handoff.h */
     STEP_REPUBLISHING, /* the last publishes are applied, so that the successor repeats none */
     STEP_DRAINING,     /* the group is paused from here on */
     STEP_TRANSFERRING,

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/limits.h"
-#include "jetstream/call/group_view.h"
+#include "stream/call/group_view.h"
 
 /* preferred: the server that shall lead, or 0. ERR_NOT_FOUND: no other replica is there. ERR_BUSY:
  * something else has paused the group: ask again. */

@@ -5,7 +5,7 @@
 #include "base/arith.h"
 #include "base/mem.h"
 #include "jetstream/catalog/catalog_private.h"
-#include "jetstream/stream/usage.h"
+#include "stream/write/usage.h"
 
 /* Long enough for the elections that follow a start. */
 #define BUSY_NS              ((uint64_t)10 * NS_PER_S)

@@ -3,7 +3,7 @@
  * release 0.2.0 tells none. On the catalog's worker. */
 #pragma once
 
-#include "jetstream/call/jetstream_root.h"
+#include "stream/call/jetstream_root.h"
 
 /* Zero has all sizes told with the next tick. */
 typedef struct SizeReports {

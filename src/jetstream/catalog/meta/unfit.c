@@ -8,11 +8,11 @@
 #include "jetstream/catalog/health/server_summary.h"
 #include "jetstream/catalog/meta/catalog_cluster.h"
 #include "jetstream/catalog/meta/step_down.h"
-#include "jetstream/lifecycle/stream.h"
-#include "jetstream/stream/usage.h"
 #include "journal/raft/replica.h"
 #include "journal/store_memory.h"
 #include "store/log/log_stats.h"
+#include "stream/lifecycle/stream.h"
+#include "stream/write/usage.h"
 
 static void step_down_from_all(Worker *here, Mail *mail) {
     (void)step_down_all(here->jetstream);

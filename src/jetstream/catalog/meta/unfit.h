@@ -11,9 +11,9 @@
  * A server with a broken link (link_watch.h) steps down in favour of servers that reach more. */
 #pragma once
 
-#include "jetstream/call/jetstream_root.h"
 #include "jetstream/catalog/meta/disk_watch.h"
 #include "jetstream/catalog/meta/members.h"
+#include "stream/call/jetstream_root.h"
 
 typedef struct OwnDisk {
     DiskWatch watch;

@@ -2,7 +2,7 @@
  * balance stops with its command, and outlasts a change of the meta leader. Each takes call. */
 #pragma once
 
-#include "jetstream/call/call.h"
+#include "stream/call/call.h"
 
 /* META.BALANCE.PLAN changes nothing. */
 void catalog_on_balance_plan(ApiCall *call);

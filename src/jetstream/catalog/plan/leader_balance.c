@@ -1,12 +1,12 @@
 #include "jetstream/catalog/plan/leader_balance.h"
 
 #include "base/hash.h"
-#include "jetstream/call/group_view.h"
 #include "jetstream/catalog/health/server_summary.h"
 #include "jetstream/catalog/meta/catalog_cluster.h"
 #include "jetstream/catalog/meta/step_down.h"
 #include "jetstream/catalog/plan/catalog_assign.h"
 #include "journal/raft/replica.h"
+#include "stream/call/group_view.h"
 
 #define ROUND_PAUSE_NS ((uint64_t)3 * NS_PER_S)
 /* A round trip that is longer than those between the zones of a region. */

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "base/vec.h"
-#include "jetstream/call/jetstream_root.h"
+#include "stream/call/jetstream_root.h"
 
 /* Longer than the pause between two steps of a rolling restart usually is. */
 #define EVEN_LEADERS_AFTER_NS ((uint64_t)30 * NS_PER_S)

@@ -5,8 +5,8 @@
 #include "base/buf.h"
 #include "base/status.h"
 #include "jetstream/catalog/plan/server_load.h"
-#include "jetstream/config/read_replicas.h"
-#include "jetstream/config/server_room.h"
+#include "stream/config/read_replicas.h"
+#include "stream/config/server_room.h"
 
 typedef enum ServerUse {
     USE_NORMAL,

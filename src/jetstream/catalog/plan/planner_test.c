@@ -10,7 +10,7 @@
 #include "base/rand.h"
 #include "io/clock.h"
 #include "jetstream/catalog/plan/balance_plan.h"
-#include "jetstream/config/assignment_check.h"
+#include "stream/config/assignment_check.h"
 
 #define GB(n)         ((uint64_t)(n) << 30)
 #define HEAL_AFTER_NS ((uint64_t)100 * NS_PER_S)

@@ -5,11 +5,11 @@
 #include "jetstream/catalog/route/host_route.h"
 #include "jetstream/catalog/route/read_route.h"
 #include "jetstream/catalog/route/stream_route.h"
-#include "jetstream/lifecycle/stream.h"
-#include "jetstream/lifecycle/stream_assignment.h"
-#include "jetstream/lifecycle/stream_offline.h"
-#include "jetstream/stream/roster.h"
-#include "jetstream/stream/stream_subscriptions.h"
+#include "stream/lifecycle/stream.h"
+#include "stream/lifecycle/stream_assignment.h"
+#include "stream/lifecycle/stream_offline.h"
+#include "stream/write/roster.h"
+#include "stream/write/stream_subscriptions.h"
 
 /* On the catalog's home: its own calls, and those for a stream that may be on its way. True: call
  * was taken. */

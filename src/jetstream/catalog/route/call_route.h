@@ -1,7 +1,7 @@
 /* CallRoute: brings a call to the worker that its endpoint names, and runs it there. */
 #pragma once
 
-#include "jetstream/call/call.h"
+#include "stream/call/call.h"
 
 /* On the worker that its endpoint names: runs the call, after the entries in flight that concern
  * it. */

@@ -7,9 +7,9 @@
 #include "jetstream/catalog/route/call_route.h"
 #include "jetstream/catalog/route/local_answer.h"
 #include "jetstream/catalog/route/stream_route.h"
-#include "jetstream/consumer/consumer_set.h"
 #include "journal/raft/replica.h"
 #include "journal/raft/replica_status.h"
+#include "stream/consumer/consumer_set.h"
 
 /* So long a call waits for a leader of the catalog. */
 #define LEADER_WAIT_NS ((uint64_t)4 * NS_PER_S)

@@ -3,9 +3,9 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "io/wake.h"
-#include "jetstream/lifecycle/stream_assignment.h"
-#include "jetstream/message/stream_read.h"
 #include "journal/raft/replica.h"
+#include "stream/lifecycle/stream_assignment.h"
+#include "stream/message/stream_read.h"
 
 enum { OWED_GROUPS_MAX = 128 }; /* then they are sent without waiting for a message */
 

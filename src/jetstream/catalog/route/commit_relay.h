@@ -5,7 +5,7 @@
  * the read replica, ahead of its clients' next gets. Without such a message nothing crosses. */
 #pragma once
 
-#include "jetstream/call/jetstream_root.h"
+#include "stream/call/jetstream_root.h"
 
 /* No client can send it: other requests between servers begin with "$JS.". */
 #define COMMIT_RELAY_SUBJECT LIT("commits")

@@ -3,10 +3,10 @@
 #include "io/clock.h"
 #include "jetstream/catalog/route/call_route.h"
 #include "jetstream/catalog/route/stream_route.h"
-#include "jetstream/consumer/consumer_stream.h"
-#include "jetstream/consumer/hosting.h"
-#include "jetstream/stream/expired.h"
 #include "journal/raft/replica_status.h"
+#include "stream/consumer/consumer_stream.h"
+#include "stream/consumer/hosting.h"
+#include "stream/write/expired.h"
 
 /* An election usually ends sooner. Then a replica creates watchers without a leader. */
 #define ELECTION_NS ((int64_t)1 * NS_PER_S)

@@ -2,7 +2,7 @@
  * answers its own clients, and the leader passes it the calls of others. */
 #pragma once
 
-#include "jetstream/call/call.h"
+#include "stream/call/call.h"
 
 /* On any worker, before the call goes to the leader. ref may be NULL. True: call was taken. */
 bool host_route_takes(ApiCall *call, const StreamRef *ref);

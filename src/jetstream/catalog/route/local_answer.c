@@ -5,8 +5,8 @@
 #include "jetstream/catalog/meta/reassign.h"
 #include "jetstream/catalog/meta/start_wait.h"
 #include "jetstream/catalog/route/stream_route.h"
-#include "jetstream/lifecycle/stream_answer.h"
 #include "journal/raft/replica_renew.h"
+#include "stream/lifecycle/stream_answer.h"
 
 /* The stream's leader compares the configs: it has seen every update that was acknowledged. A
  * create of a stream that exists proposes nothing. */

@@ -2,11 +2,11 @@
 
 #include "jetstream/catalog/route/host_route.h"
 #include "jetstream/catalog/route/stream_route.h"
-#include "jetstream/consumer/consumer_stream.h"
-#include "jetstream/consumer/hosting.h"
-#include "jetstream/lifecycle/stream_assignment.h"
 #include "journal/raft/replica_status.h"
 #include "proto/bucket.h"
+#include "stream/consumer/consumer_stream.h"
+#include "stream/consumer/hosting.h"
+#include "stream/lifecycle/stream_assignment.h"
 
 /* A change of leader takes less, plus the round trips of its election. */
 #define HANDOVER_NS ((uint64_t)2 * NS_PER_S)

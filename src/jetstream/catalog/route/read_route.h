@@ -5,7 +5,7 @@
  * reached: by way of a third server, a request could overtake the interest in its reply. */
 #pragma once
 
-#include "jetstream/call/call.h"
+#include "stream/call/call.h"
 
 /* ref may be NULL in both. The read replica is on this server; on this other one, which is reached.
  */

@@ -1,10 +1,10 @@
 #include "jetstream/catalog/route/stream_route.h"
 
-#include "jetstream/consumer/consumer_stream.h"
-#include "jetstream/lifecycle/stream_assignment.h"
-#include "jetstream/stream/expired.h"
 #include "journal/raft/replica.h"
 #include "journal/raft/replica_status.h"
+#include "stream/consumer/consumer_stream.h"
+#include "stream/lifecycle/stream_assignment.h"
+#include "stream/write/expired.h"
 
 /* A new replica, or one that was catching up when the leader went. Entries that it has and is about
  * to apply do not count. */

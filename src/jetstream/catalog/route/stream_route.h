@@ -2,7 +2,7 @@
  * forward, wait and refuse, each with its own timeouts and errors. */
 #pragma once
 
-#include "jetstream/message/stream_read.h"
+#include "stream/message/stream_read.h"
 
 typedef enum RouteNeed {
     NEED_LEADER,    /* as the catalog has announced it, so no call overtakes those that it holds */

@@ -5,10 +5,10 @@
 #include <cmocka.h>
 
 #include "jetstream/catalog/route/stream_route.h"
-#include "jetstream/consumer/consumer_stream.h"
-#include "jetstream/lifecycle/stream_assignment.h"
-#include "jetstream/stream/expired.h"
 #include "journal/raft/replica_status.h"
+#include "stream/consumer/consumer_stream.h"
+#include "stream/lifecycle/stream_assignment.h"
+#include "stream/write/expired.h"
 
 enum {
     SINGLE = 1 << 0,

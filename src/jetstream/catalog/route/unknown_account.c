@@ -1,7 +1,7 @@
 #include "jetstream/catalog/route/unknown_account.h"
 
 #include "jetstream/catalog/catalog_private.h"
-#include "jetstream/index/packed.h"
+#include "stream/index/packed.h"
 
 void unknown_account_refuse(const JetStream *js, Slice account, const ApiEndpoint *endpoint,
                             const RemoteRequest *request) {

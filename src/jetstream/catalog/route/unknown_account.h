@@ -2,7 +2,7 @@
  * answer, so it has the sender give one. */
 #pragma once
 
-#include "jetstream/call/call.h"
+#include "stream/call/call.h"
 
 /* On any worker of the server that lacks the account. */
 void unknown_account_refuse(const JetStream *js, Slice account, const ApiEndpoint *endpoint,

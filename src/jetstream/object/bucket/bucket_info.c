@@ -1,8 +1,8 @@
 #include "jetstream/object/bucket/bucket_info.h"
 
-#include "jetstream/config/s3_metadata.h"
 #include "proto/bucket.h"
 #include "proto/json_members.h"
+#include "stream/config/s3_metadata.h"
 
 static const Slice KEYS[BUCKET_SETTINGS] = {
     [BUCKET_REGION] = LIT(S3_METADATA_PREFIX "region"),

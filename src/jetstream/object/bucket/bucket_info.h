@@ -1,7 +1,7 @@
 /* BucketInfo: a bucket as its stream's config describes it. */
 #pragma once
 
-#include "jetstream/config/stream_config.h"
+#include "stream/config/stream_config.h"
 
 /* What S3 keeps in the metadata of a bucket's stream. */
 typedef enum BucketSetting {

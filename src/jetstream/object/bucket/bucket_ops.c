@@ -2,11 +2,11 @@
 
 #include "jetstream/catalog/bucket_change.h"
 #include "jetstream/catalog/bucket_settings.h"
-#include "jetstream/config/s3_metadata.h"
-#include "jetstream/index/packed.h"
 #include "jetstream/object/bucket/bucket_verbs.h"
 #include "jetstream/object/bucket/list_walk.h"
 #include "proto/bucket.h"
+#include "stream/config/s3_metadata.h"
+#include "stream/index/packed.h"
 
 enum {
     USUAL_REPLICAS_MAX = 3,
@@ -250,7 +250,7 @@ bool bucket_configure(BucketOp *op, BucketSetting setting) {
     return true;
 }
 
-/* ---- delete: stream/object/object_closing.h has the steps ---- */
+/* ---- delete: write/object/object_closing.h has the steps ---- */
 
 static void reopen(BucketOp *op) {
     if (op->must_reopen)

@@ -2,15 +2,15 @@
 
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/catalog/stream_list.h"
-#include "jetstream/config/s3_metadata.h"
-#include "jetstream/index/packed.h"
-#include "jetstream/message/stream_read.h"
 #include "jetstream/object/bucket/bucket_info.h"
 #include "jetstream/object/bucket/list_walk.h"
 #include "jetstream/object/object_store.h"
-#include "jetstream/stream/object/object_closing.h"
 #include "journal/raft/replica.h"
 #include "proto/bucket.h"
+#include "stream/config/s3_metadata.h"
+#include "stream/index/packed.h"
+#include "stream/message/stream_read.h"
+#include "stream/write/object/object_closing.h"
 
 enum { BUCKETS_PER_ANSWER = 256 };
 

@@ -1,16 +1,16 @@
 #include "jetstream/object/bucket/declared_bucket.h"
 
 #include "base/assert.h"
-#include "jetstream/config/bucket_policy.h"
-#include "jetstream/config/declared_config.h"
-#include "jetstream/config/lifecycle_rules.h"
-#include "jetstream/config/s3_metadata.h"
-#include "jetstream/config/settings.h"
-#include "jetstream/config/versioning.h"
 #include "jetstream/object/bucket/bucket_info.h"
 #include "proto/bucket.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
+#include "stream/config/bucket_policy.h"
+#include "stream/config/declared_config.h"
+#include "stream/config/lifecycle_rules.h"
+#include "stream/config/s3_metadata.h"
+#include "stream/config/settings.h"
+#include "stream/config/versioning.h"
 
 DeclaredBucket declared_bucket_copy(const DeclaredBucket *bucket, Arena *arena) {
     DeclaredBucket copy = *bucket;

@@ -1,18 +1,18 @@
 #include "jetstream/object/bucket/list_walk.h"
 
-#include "jetstream/consumer/consumer_stream.h"
-#include "jetstream/index/packed.h"
-#include "jetstream/message/messages.h"
-#include "jetstream/message/stream_index.h"
-#include "jetstream/message/stream_wait.h"
 #include "jetstream/object/bucket/name_view.h"
 #include "jetstream/object/object_store.h"
 #include "jetstream/object/version/versions.h"
 #include "jetstream/object/write/object_limits.h"
-#include "jetstream/stream/expired.h"
-#include "jetstream/stream/object/object_closing.h"
-#include "jetstream/stream/object/version_guard.h"
 #include "store/log/scattered_reads.h"
+#include "stream/consumer/consumer_stream.h"
+#include "stream/index/packed.h"
+#include "stream/message/messages.h"
+#include "stream/message/stream_index.h"
+#include "stream/message/stream_wait.h"
+#include "stream/write/expired.h"
+#include "stream/write/object/object_closing.h"
+#include "stream/write/object/version_guard.h"
 
 enum {
     /* The units are those of the worker's budget. A walk takes a small part of it in each turn,

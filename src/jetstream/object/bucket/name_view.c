@@ -2,12 +2,12 @@
 
 #include "base/utf8.h"
 #include "io/clock.h"
-#include "jetstream/message/messages.h"
-#include "jetstream/message/stream_index.h"
 #include "jetstream/object/version/versions.h"
-#include "jetstream/stream/object/object_state.h"
 #include "proto/base64.h"
 #include "proto/bucket.h"
+#include "stream/message/messages.h"
+#include "stream/message/stream_index.h"
+#include "stream/write/object/object_state.h"
 
 enum {
     /* The units are those of the worker's budget. A step passes a few messages even if that is

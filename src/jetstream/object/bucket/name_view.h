@@ -5,8 +5,8 @@
  * nobody has listed for an hour. */
 #pragma once
 
-#include "jetstream/message/stream_read.h"
 #include "jetstream/object/bucket/description_order.h"
+#include "stream/message/stream_read.h"
 
 /* Has every message on a description's subject, but those that a listing has removed. Names are
  * UTF-8, also where the subject has Latin-1, and empty where it is not base64. Good for the turn,

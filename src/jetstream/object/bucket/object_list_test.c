@@ -7,13 +7,13 @@
 
 #include <cmocka.h>
 
-#include "jetstream/message/messages_private.h"
 #include "proto/base64.h"
 #include "rig/world.h"
 #include "rig/wrap.h"
 #include "sim/disk_sim.h"
 #include "store/index_file/index_handle.h"
 #include "store/index_file/index_try.h"
+#include "stream/message/messages_private.h"
 
 enum { OBJECTS = 20000, FOLDERS = 20, STEPS_MAX = 100000 };
 

@@ -1,10 +1,10 @@
 #include "jetstream/object/bucket/rules_call.h"
 
 #include "base/mem.h"
-#include "jetstream/client/requests.h"
-#include "jetstream/index/packed.h"
 #include "jetstream/object/bucket/bucket_verbs.h"
 #include "jetstream/object/object_call_private.h"
+#include "stream/client/requests.h"
+#include "stream/index/packed.h"
 
 typedef struct RulesCall {
     ObjectCall call;

@@ -4,8 +4,8 @@
 #pragma once
 
 #include "base/map.h"
-#include "jetstream/config/stream_config.h"
 #include "jetstream/object/object_call.h"
+#include "stream/config/stream_config.h"
 
 /* Embedded in its owner. Zeroed, it is idle. */
 typedef struct RulesWait RulesWait;

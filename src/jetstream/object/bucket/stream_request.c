@@ -4,14 +4,14 @@
 #include "jetstream/catalog/bucket_change.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/catalog/route/call_route.h"
-#include "jetstream/client/requests.h"
-#include "jetstream/config/s3_metadata.h"
-#include "jetstream/index/packed.h"
-#include "jetstream/message/stream_read.h"
 #include "jetstream/object/bucket/bucket_verbs.h"
 #include "proto/bucket.h"
 #include "proto/headers.h"
 #include "proto/json_members.h"
+#include "stream/client/requests.h"
+#include "stream/config/s3_metadata.h"
+#include "stream/index/packed.h"
+#include "stream/message/stream_read.h"
 
 /* The catalog may wait 4 s for its leader, and as long for that of the stream. */
 #define ANSWER_WAIT_NS ((uint64_t)10 * NS_PER_S)

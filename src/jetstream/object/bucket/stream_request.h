@@ -10,8 +10,8 @@
 #pragma once
 
 #include "bus/request.h"
-#include "jetstream/call/api_error.h"
 #include "jetstream/object/object_call.h"
+#include "stream/call/api_error.h"
 
 typedef enum StreamVerb { STREAM_CREATE, STREAM_UPDATE, STREAM_DELETE } StreamVerb;
 
@@ -23,7 +23,7 @@ typedef struct StreamChange {
     Slice stream; /* empty: that of access->bucket */
 } StreamChange;
 
-/* The update that sets or removes the mark of stream/object/object_closing.h. */
+/* The update that sets or removes the mark of write/object/object_closing.h. */
 StreamChange stream_change_of_mark(bool is_marked);
 
 /* Embedded in its owner. Zeroed, it is idle. */

@@ -6,13 +6,13 @@
 #include "base/vec.h"
 #include "io/clock.h"
 #include "jetstream/catalog/route/read_route.h"
-#include "jetstream/index/packed.h"
 #include "jetstream/object/object_access.h"
 #include "jetstream/object/object_memory.h"
 #include "jetstream/object/read/read_verbs.h"
 #include "jetstream/object/version/object_report.h"
-#include "jetstream/stream/object/object_pins.h"
 #include "proto/bucket.h"
+#include "stream/index/packed.h"
+#include "stream/write/object/object_pins.h"
 
 enum {
     LINKS_MAX = 8, /* that are followed for one name; more are taken for a loop */

@@ -2,20 +2,20 @@
 
 #include "base/mem.h"
 #include "base/vec.h"
-#include "jetstream/index/packed.h"
-#include "jetstream/message/messages.h"
-#include "jetstream/message/stream_index.h"
-#include "jetstream/message/stream_wait.h"
 #include "jetstream/object/object_memory.h"
 #include "jetstream/object/object_store.h"
 #include "jetstream/object/read/object_reader.h"
 #include "jetstream/object/version/object_report.h"
 #include "jetstream/object/version/versions.h"
 #include "jetstream/object/write/object_limits.h"
-#include "jetstream/stream/expired.h"
-#include "jetstream/stream/object/object_pins.h"
-#include "jetstream/stream/object/version_guard.h"
 #include "store/log/scattered_reads.h"
+#include "stream/index/packed.h"
+#include "stream/message/messages.h"
+#include "stream/message/stream_index.h"
+#include "stream/message/stream_wait.h"
+#include "stream/write/expired.h"
+#include "stream/write/object/object_pins.h"
+#include "stream/write/object/version_guard.h"
 
 enum {
     ANSWER_CHUNKS_MAX = 512,

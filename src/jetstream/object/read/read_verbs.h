@@ -16,7 +16,7 @@
 #pragma once
 
 #include "jetstream/object/object_call.h"
-#include "jetstream/stream/object/chunk_walk.h"
+#include "stream/write/object/chunk_walk.h"
 
 enum { READ_ANSWER_BYTES_MAX = 1024 * 1024 };
 

@@ -8,8 +8,8 @@
 #include "jetstream/object/upload/upload_removal.h"
 #include "jetstream/object/version/object_report.h"
 #include "jetstream/object/write/commit_receipt.h"
-#include "jetstream/stream/object/open_puts.h"
 #include "proto/base64.h"
+#include "stream/write/object/open_puts.h"
 
 typedef struct Completing {
     Completion list;

@@ -1,11 +1,11 @@
 #include "jetstream/object/upload/part_copy.h"
 
 #include "base/mem.h"
-#include "jetstream/message/stream_wait.h"
 #include "jetstream/object/write/chunk_writer.h"
-#include "jetstream/stream/object/chunk_walk.h"
-#include "jetstream/stream/object/open_puts.h"
-#include "jetstream/stream/object/upload.h"
+#include "stream/message/stream_wait.h"
+#include "stream/write/object/chunk_walk.h"
+#include "stream/write/object/open_puts.h"
+#include "stream/write/object/upload.h"
 
 struct PartCopy {
     UploadSession *session;

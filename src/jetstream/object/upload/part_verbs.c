@@ -1,8 +1,8 @@
 /* The leader's side of part_writer.h. */
 #include "io/clock.h"
-#include "jetstream/message/messages.h"
 #include "jetstream/object/upload/part_copy.h"
 #include "jetstream/object/write/chunk_writer.h"
+#include "stream/message/messages.h"
 
 /* Parts wait no longer than this while nothing is written in place. */
 enum { STILL_MS = 2000 };

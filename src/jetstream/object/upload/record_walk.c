@@ -1,7 +1,7 @@
 #include "jetstream/object/upload/record_walk.h"
 
 #include "base/mem.h"
-#include "jetstream/message/stream_wait.h"
+#include "stream/message/stream_wait.h"
 
 enum { READS_PER_TURN = 256 };
 

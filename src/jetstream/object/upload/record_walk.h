@@ -1,7 +1,7 @@
 /* RecordWalk: reads a list of messages of a stream in short turns, from the disk if need be. */
 #pragma once
 
-#include "jetstream/message/stream_read.h"
+#include "stream/message/stream_read.h"
 
 /* Embedded. Zeroed, it is fit for record_walk_done. */
 typedef struct RecordWalk RecordWalk;

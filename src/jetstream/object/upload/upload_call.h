@@ -25,9 +25,9 @@
  *                                                        is composite */
 #pragma once
 
-#include "jetstream/index/packed.h"
 #include "jetstream/object/object_call.h"
 #include "jetstream/object/upload/multipart.h"
+#include "stream/index/packed.h"
 
 /* Sent between servers: the values stay. */
 typedef enum UploadReply {

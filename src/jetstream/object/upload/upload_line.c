@@ -2,11 +2,11 @@
 
 #include "base/mem.h"
 #include "io/clock.h"
-#include "jetstream/consumer/consumer_set.h"
 #include "jetstream/object/upload/part_copy.h"
 #include "jetstream/object/upload/upload_session.h"
-#include "jetstream/stream/object/chunk_publish.h"
-#include "jetstream/stream/stream_propose.h"
+#include "stream/consumer/consumer_set.h"
+#include "stream/write/object/chunk_publish.h"
+#include "stream/write/stream_propose.h"
 
 enum {
     CLAIM_SILENCE_MS = 10 * 1000,

@@ -9,7 +9,7 @@
 
 #include "base/ascii.h"
 #include "base/nuid.h"
-#include "jetstream/index/packed.h"
+#include "stream/index/packed.h"
 
 enum { RECORD_VERSION = 1, ID_TIME_LEN = 16 };
 

@@ -2,7 +2,7 @@
 
 #include "base/log.h"
 #include "jetstream/object/version/object_report.h"
-#include "jetstream/stream/object/chunk_sweep.h"
+#include "stream/write/object/chunk_sweep.h"
 
 static void purge_next(UploadRequest *request, ObjectResult result) {
     UploadSession *session = request->session;

@@ -2,8 +2,8 @@
 
 #include "base/mem.h"
 #include "io/clock.h"
-#include "jetstream/message/messages.h"
-#include "jetstream/stream/object/object_state.h"
+#include "stream/message/messages.h"
+#include "stream/write/object/object_state.h"
 
 enum {
     HOLD_MS = 1000, /* of a request that waits */

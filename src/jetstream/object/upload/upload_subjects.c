@@ -1,11 +1,11 @@
 #include "jetstream/object/upload/upload_subjects.h"
 
-#include "jetstream/index/subject_chain.h"
 #include "jetstream/object/object_store.h"
-#include "jetstream/stream/clock_step.h"
-#include "jetstream/stream/object/chunk_sweep.h"
-#include "jetstream/stream/object/upload.h"
-#include "jetstream/stream/stream_propose.h"
+#include "stream/index/subject_chain.h"
+#include "stream/write/clock_step.h"
+#include "stream/write/object/chunk_sweep.h"
+#include "stream/write/object/upload.h"
+#include "stream/write/stream_propose.h"
 
 static Arena *turn_of(const Stream *stream) {
     return stream->group.home->turn;

@@ -1,8 +1,8 @@
 /* The subjects of a multipart upload in its stream, and what the index knows of them. */
 #pragma once
 
-#include "jetstream/message/stream_read.h"
 #include "jetstream/object/upload/upload_record.h"
+#include "stream/message/stream_read.h"
 
 #define UPLOAD_HEADS_FILTER LIT(UPLOAD_SUBJECT_PREFIX "*")
 

@@ -4,8 +4,8 @@
 #include "jetstream/object/upload/upload_call.h"
 #include "jetstream/object/upload/upload_subjects.h"
 #include "jetstream/object/version/object_report.h"
-#include "jetstream/stream/object/object_state.h"
-#include "jetstream/stream/object/upload.h"
+#include "stream/write/object/object_state.h"
+#include "stream/write/object/upload.h"
 
 typedef struct UploadSweep {
     ObjectState state;

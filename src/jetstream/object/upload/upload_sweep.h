@@ -3,7 +3,7 @@
  * lost its head to a purge or a limit; chunk_sweep.h removes their chunks. */
 #pragma once
 
-#include "jetstream/message/stream_read.h"
+#include "stream/message/stream_read.h"
 
 /* On the leader. It goes through the uploads one by one, unless it is doing so already. */
 void upload_sweep(Stream *stream);

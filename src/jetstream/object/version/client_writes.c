@@ -2,17 +2,17 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
-#include "jetstream/message/messages.h"
-#include "jetstream/message/stream_wait.h"
 #include "jetstream/object/bucket/name_view.h"
 #include "jetstream/object/write/write_verbs.h"
-#include "jetstream/stream/object/chunk_sweep.h"
-#include "jetstream/stream/object/object_state.h"
-#include "jetstream/stream/object/version_guard.h"
-#include "jetstream/stream/pub_headers.h"
-#include "jetstream/stream/puback.h"
-#include "jetstream/stream/stream_propose.h"
 #include "proto/subject.h"
+#include "stream/message/messages.h"
+#include "stream/message/stream_wait.h"
+#include "stream/write/object/chunk_sweep.h"
+#include "stream/write/object/object_state.h"
+#include "stream/write/object/version_guard.h"
+#include "stream/write/pub_headers.h"
+#include "stream/write/puback.h"
+#include "stream/write/stream_propose.h"
 
 enum {
     /* This bounds the open writes of a bucket, each counted with WRITE_BYTES more. A further one

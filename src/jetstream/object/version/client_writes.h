@@ -4,7 +4,7 @@
  * turns the first into a commit, and leaves the second to the sweep. */
 #pragma once
 
-#include "jetstream/message/stream_read.h"
+#include "stream/message/stream_read.h"
 
 /* JetStream.commit_description. False: message is no description. Else it answers the publisher,
  * unless the outcome is unknown. */

@@ -2,13 +2,13 @@
 
 #include "base/log.h"
 #include "io/clock.h"
-#include "jetstream/config/s3_metadata.h"
 #include "jetstream/object/bucket/list_walk.h"
 #include "jetstream/object/version/object_report.h"
 #include "jetstream/object/write/write_verbs.h"
-#include "jetstream/stream/object/chunk_sweep.h"
-#include "jetstream/stream/object/object_state.h"
-#include "jetstream/stream/object/upload.h"
+#include "stream/config/s3_metadata.h"
+#include "stream/write/object/chunk_sweep.h"
+#include "stream/write/object/object_state.h"
+#include "stream/write/object/upload.h"
 
 /* Both are small, so that a pass adds little to the turns and syncs of clients' requests. */
 enum { DELETES_IN_FLIGHT_MAX = 16, PAGE_ENTRIES = 128 };

@@ -5,7 +5,7 @@
  * condition that its description still has the listed sequence. */
 #pragma once
 
-#include "jetstream/message/stream_read.h"
+#include "stream/message/stream_read.h"
 
 /* A store may be restored to get back what a wrong rule has removed. So its buckets have no pass
  * for so long, unless their rules change. */

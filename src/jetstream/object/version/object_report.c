@@ -1,11 +1,11 @@
 #include "jetstream/object/version/object_report.h"
 
 #include "base/log.h"
-#include "jetstream/config/s3_metadata.h"
-#include "jetstream/index/packed.h"
 #include "jetstream/object/version/versions.h"
-#include "jetstream/stream/object/object_state.h"
-#include "jetstream/stream/object/version_guard.h"
+#include "stream/config/s3_metadata.h"
+#include "stream/index/packed.h"
+#include "stream/write/object/object_state.h"
+#include "stream/write/object/version_guard.h"
 
 typedef struct ParsedRules {
     ObjectState state;

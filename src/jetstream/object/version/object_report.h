@@ -1,8 +1,8 @@
 /* What a bucket's versioning and lifecycle rules add to the leader's answers (ObjectReport). */
 #pragma once
 
-#include "jetstream/message/stream_read.h"
 #include "jetstream/object/object.h"
+#include "stream/message/stream_read.h"
 
 /* Parsed once for each change, and borrowed until the next. NULL: the bucket has no valid rules. */
 const LifecycleRules *bucket_rules(Stream *stream);

@@ -1,8 +1,8 @@
 #include "jetstream/object/version/versions.h"
 
 #include "base/bytes.h"
-#include "jetstream/stream/object/version_guard.h"
 #include "proto/base64.h"
+#include "stream/write/object/version_guard.h"
 
 void version_number_write(Buf *out, uint64_t number) {
     char text[VERSION_TEXT_LEN];

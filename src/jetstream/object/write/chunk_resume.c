@@ -8,14 +8,14 @@
  * the answer that said so may be lost. So the chunks are compared. */
 #include "base/hash.h"
 #include "base/vec.h"
-#include "jetstream/index/packed.h"
 #include "jetstream/object/object_store.h"
 #include "jetstream/object/upload/record_walk.h"
 #include "jetstream/object/upload/upload_subjects.h"
 #include "jetstream/object/write/chunk_writer.h"
 #include "jetstream/object/write/object_limits.h"
-#include "jetstream/stream/object/open_puts.h"
 #include "proto/subject.h"
+#include "stream/index/packed.h"
+#include "stream/write/object/open_puts.h"
 
 typedef struct Resume {
     Wait room;

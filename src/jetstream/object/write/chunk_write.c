@@ -6,14 +6,14 @@
  * The chunks are published one by one, so that they can be deduplicated. A transaction without
  * writes follows them. When it is applied, their count tells whether the stream has stored all. */
 #include "base/mem.h"
-#include "jetstream/index/packed.h"
 #include "jetstream/object/object_store.h"
 #include "jetstream/object/write/chunk_writer.h"
 #include "jetstream/object/write/object_limits.h"
-#include "jetstream/stream/object/chunk_publish.h"
-#include "jetstream/stream/object/upload.h"
-#include "jetstream/stream/stream_write.h"
 #include "proto/subject.h"
+#include "stream/index/packed.h"
+#include "stream/write/object/chunk_publish.h"
+#include "stream/write/object/upload.h"
+#include "stream/write/stream_write.h"
 
 typedef struct ChunkWrite {
     ObjectStep step;

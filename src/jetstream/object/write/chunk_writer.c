@@ -3,8 +3,8 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "io/chore.h"
-#include "jetstream/index/packed.h"
 #include "jetstream/object/object_memory.h"
+#include "stream/index/packed.h"
 
 enum {
     /* Writes that are not both stored and hashed yet. At this many, the owner is told to wait. */

@@ -1,11 +1,11 @@
 /* Judges a commit by the descriptions that it has loaded, and makes its operations. */
-#include "jetstream/config/audit.h"
 #include "jetstream/object/version/object_report.h"
 #include "jetstream/object/write/chunk_writer.h"
 #include "jetstream/object/write/commit_private.h"
 #include "jetstream/object/write/object_limits.h"
-#include "jetstream/stream/object/object_pins.h"
-#include "jetstream/stream/object/upload.h"
+#include "stream/config/audit.h"
+#include "stream/write/object/object_pins.h"
+#include "stream/write/object/upload.h"
 
 #define ROLLUP_HEADERS LIT("NATS/1.0\r\nNats-Rollup: sub\r\n\r\n")
 

@@ -3,9 +3,9 @@
 
 #include "base/vec.h"
 #include "io/timer.h"
-#include "jetstream/config/versioning.h"
 #include "jetstream/object/write/commit_queue.h"
 #include "jetstream/object/write/object_commit.h"
+#include "stream/config/versioning.h"
 
 #define RESULT(status) ((ObjectResult){(status), {0}})
 

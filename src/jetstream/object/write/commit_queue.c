@@ -2,7 +2,7 @@
 
 #include "base/bytes.h"
 #include "base/mem.h"
-#include "jetstream/stream/object/object_state.h"
+#include "stream/write/object/object_state.h"
 
 typedef struct CommitQueues {
     ObjectState state;

@@ -2,7 +2,7 @@
  * that it has read, so of several in flight only one could succeed. */
 #pragma once
 
-#include "jetstream/message/stream_read.h"
+#include "stream/message/stream_read.h"
 
 enum { COMMITS_WAITING_MAX = 1000 }; /* for one name; further ones are refused */
 

@@ -2,7 +2,7 @@
 #include "jetstream/object/write/commit_receipt.h"
 
 #include "base/hash.h"
-#include "jetstream/index/packed.h"
+#include "stream/index/packed.h"
 
 static void write_pairs(Buf *out, ObjectPairs pairs) {
     packed_write_u64(out, pairs.len);

@@ -1,4 +1,4 @@
-/* What makes two commits the same write (stream/object/write_receipts.h). */
+/* What makes two commits the same write (write/object/write_receipts.h). */
 #pragma once
 
 #include "jetstream/object/write/object_commit.h"

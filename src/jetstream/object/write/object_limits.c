@@ -1,9 +1,9 @@
 #include "jetstream/object/write/object_limits.h"
 
 #include "base/nuid.h"
-#include "jetstream/config/s3_metadata.h"
-#include "jetstream/message/messages.h"
 #include "jetstream/object/object_store.h"
+#include "stream/config/s3_metadata.h"
+#include "stream/message/messages.h"
 
 static bool exceeds(uint64_t amount, int64_t limit) {
     return limit > 0 && amount > (uint64_t)limit;

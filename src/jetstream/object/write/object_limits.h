@@ -1,8 +1,8 @@
 /* What the limits of a bucket mean for an object that is written to it. On the stream's home. */
 #pragma once
 
-#include "jetstream/message/stream_read.h"
 #include "jetstream/object/object.h"
+#include "stream/message/stream_read.h"
 
 /* Whether the bucket can hold the whole object. Under "discard old" the stream would accept it
  * anyway, and remove its first chunks. size, chunks: of the object; new_bytes: what is not stored

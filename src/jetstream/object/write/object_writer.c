@@ -7,8 +7,8 @@
 #include "io/timer.h"
 #include "jetstream/object/write/chunk_writer.h"
 #include "jetstream/object/write/write_verbs.h"
-#include "jetstream/stream/object/open_puts.h"
 #include "proto/base64.h"
+#include "stream/write/object/open_puts.h"
 
 typedef enum WriterState {
     WRITER_COLLECTING, /* its bytes fit into one chunk so far, and nothing is stored */

@@ -9,12 +9,12 @@
 
 #include "base/mem.h"
 #include "base/nuid.h"
-#include "jetstream/index/packed.h"
 #include "jetstream/object/version/object_report.h"
 #include "jetstream/object/write/chunk_writer.h"
-#include "jetstream/stream/object/open_puts.h"
-#include "jetstream/stream/object/upload.h"
 #include "proto/subject.h"
+#include "stream/index/packed.h"
+#include "stream/write/object/open_puts.h"
+#include "stream/write/object/upload.h"
 
 /* Lies in its arena. */
 typedef struct CommitCall {

@@ -1,0 +1,442 @@
+/* Very many keys expire at once and leave markers. The tests count what lies on the heap, and tell
+ * the store that as its memory. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "rig/world.h"
+#include "rig/wrap.h"
+#include "sim/disk_sim.h"
+#include "stream/write/stream_build_private.h"
+
+#define API "$JS.API."
+
+enum {
+    KEYS = 50000,
+    HOUR_S = 3600,
+    SUBJECT_BYTES = 200,
+    MARKER_BYTES = 400,
+    LIMIT_BYTES = 6 << 20, /* all keys on the heap take more */
+    STEPS_MAX = 20000,
+    PINNED = 12,
+};
+
+static Stream *measured;
+static uint64_t memory_limit, peak_bytes;
+
+static uint64_t heap_bytes(void) {
+    if (!measured)
+        return 0;
+    const SubjectIndex *subjects = &measured->subjects;
+    return SUBJECT_BYTES *
+               (subjects->entry_count + (subjects->below ? subjects->below->entry_count : 0)) +
+           MARKER_BYTES * measured->parts->heap_count;
+}
+
+static MemoryUse measure(void) {
+    return (MemoryUse){.size = heap_bytes(), .limit = memory_limit};
+}
+
+static void note_peak(void) {
+    if (heap_bytes() > peak_bytes)
+        peak_bytes = heap_bytes();
+}
+
+WRAP(void, stream_drop, Stream *stream, uint64_t seq, bool has_advisory) {
+    __real_stream_drop(stream, seq, has_advisory);
+    measured = stream;
+    note_peak();
+}
+
+static Stream *bucket(void) {
+    return world_find_stream("KV_b");
+}
+
+static void expect(const char *answer, const char *part) {
+    if (!strstr(answer, part))
+        fail_msg("no %s in %.400s", part, answer);
+}
+
+__attribute__((format(printf, 1, 2))) static const char *text(const char *format, ...) {
+    char *to = arena_alloc(world.arena, 512);
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(to, 512, format, arguments);
+    va_end(arguments);
+    return to;
+}
+
+static const char *config(unsigned history, unsigned age_s, unsigned marker_s) {
+    return text("{\"name\":\"KV_b\",\"subjects\":[\"$KV.b.>\"],\"max_msgs_per_subject\":%u,"
+                "\"allow_rollup_hdrs\":true,\"allow_direct\":true,\"allow_atomic\":true,"
+                "\"allow_msg_ttl\":true,\"duplicate_window\":1000000000,\"max_age\":%llu,"
+                "\"subject_delete_marker_ttl\":%llu}",
+                history, age_s * 1000000000ull, marker_s * 1000000000ull);
+}
+
+static void begin(uint8_t level, uint64_t checkpoint_bytes) {
+    measured = NULL;
+    memory_limit = UINT64_C(1) << 40;
+    peak_bytes = 0;
+    world_new();
+    world.options.max_cluster_level = level;
+    world.options.journal.checkpoint_bytes = checkpoint_bytes;
+    world.options.journal.measure_memory = measure;
+    world_open();
+}
+
+#define STEP_UNTIL(condition)                                                                      \
+    for (unsigned steps = 0; !(condition); world_step(1), note_peak())                             \
+    assert_in_range(++steps, 0, STEPS_MAX)
+
+static void make_checkpoint(void) {
+    Journal *journal = world.all[0]->journal;
+    const uint64_t number = journal_want_checkpoint(journal);
+    STEP_UNTIL(journal_has_checkpoint(journal, number));
+}
+
+static void put_keys(unsigned count) {
+    const uint64_t last_seq = bucket()->state.last_seq + count;
+    for (unsigned i = 1; i <= count; i++) {
+        char subject[32];
+        (void)snprintf(subject, sizeof subject, "$KV.b.%u", i);
+        world_tell(subject, "", "v");
+        world_step(i % 1000 == 0);
+    }
+    STEP_UNTIL(bucket()->state.last_seq == last_seq);
+}
+
+static void fill_bucket(void) {
+    world_succeed(API "STREAM.CREATE.KV_b", config(1, HOUR_S, 600));
+    put_keys(KEYS);
+    make_checkpoint();
+}
+
+static void let_pass(unsigned seconds) {
+    world.wall_ns += seconds * (int64_t)NS_PER_S;
+}
+
+static void lose_power(void) {
+    disk_sim_stop_now();
+    world_close();
+    measured = NULL;
+    disk_sim_power_cut();
+    peak_bytes = 0;
+}
+
+/* The key n had the sequence n. */
+static void expect_markers(void) {
+    Stream *stream = bucket();
+
+    assert_int_equal(stream->state.first_seq, KEYS + 1);
+    assert_int_equal(stream->state.messages, KEYS);
+    for (unsigned n = 1; n <= KEYS; n++) {
+        char subject[32];
+        StoredMsg msg;
+        (void)snprintf(subject, sizeof subject, "$KV.b.%u", n);
+        assert_int_equal(stream_read_now(stream, KEYS + n, &msg), OK);
+        assert_true(slice_equal(msg.subject, slice_of_text(subject)) && !msg.payload.len);
+        assert_true(slice_equal(msg.headers,
+                                LIT("NATS/1.0\r\nNats-Marker-Reason: MaxAge\r\nNats-TTL: 10m0s\r\n"
+                                    "Nats-Rollup: sub\r\nKV-Operation: PURGE\r\n\r\n")));
+        stored_msg_done(&msg);
+    }
+}
+
+static void expect_markers_to_end_in_time(void) {
+    let_pass(500);
+    world_step(200);
+    assert_int_equal(bucket()->state.messages, KEYS);
+    let_pass(100);
+    STEP_UNTIL(bucket()->state.messages == 0);
+    assert_int_equal(bucket()->state.last_seq, 2 * KEYS);
+    assert_int_equal(bucket()->parts->expiry.ttl_live, 0);
+}
+
+/* ---- memory ---- */
+
+static void expect_bounded_expiry(void) {
+    const uint64_t index = bucket()->group.index_applied;
+
+    STEP_UNTIL(bucket()->state.first_seq > KEYS);
+    assert_in_range(bucket()->group.index_applied - index, KEYS / 4096, KEYS / 1024);
+    assert_in_range(peak_bytes, 1, LIMIT_BYTES);
+    assert_in_range(bucket()->parts->expiry.ttls.len, 1, KEYS / 10);
+    expect_markers();
+    lose_power();
+    world_open();
+    STEP_UNTIL(bucket()->state.first_seq > KEYS);
+    assert_in_range(peak_bytes, 0, LIMIT_BYTES);
+    expect_markers();
+    expect_markers_to_end_in_time();
+    world_done();
+}
+
+static void keys_expire_in_bounded_entries_after_an_outage(void **state) {
+    begin(0, 0);
+    fill_bucket();
+    lose_power();
+    memory_limit = LIMIT_BYTES;
+    let_pass(HOUR_S);
+    world_open();
+    expect_bounded_expiry();
+}
+
+static void keys_expire_in_bounded_entries_when_the_ttl_is_lowered(void **state) {
+    begin(0, 0);
+    fill_bucket();
+    lose_power();
+    memory_limit = LIMIT_BYTES;
+    let_pass(HOUR_S / 2);
+    world_open();
+    world_succeed(API "STREAM.UPDATE.KV_b", config(1, HOUR_S / 2, 600));
+    expect_bounded_expiry();
+}
+
+static void expiry_waits_for_a_checkpoint_and_a_purge_passes(void **state) {
+    begin(0, 0);
+    fill_bucket();
+    lose_power();
+    memory_limit = LIMIT_BYTES;
+    world_open();
+    let_pass(HOUR_S);
+    STEP_UNTIL(bucket()->parts->build);
+    world.holds_jobs = true;
+    world_step(1000);
+    assert_in_range(peak_bytes, 1, LIMIT_BYTES);
+    assert_in_range(bucket()->state.first_seq, 2, KEYS);
+    world.holds_jobs = false;
+    world_succeed(API "STREAM.PURGE.KV_b", "");
+    assert_int_equal(bucket()->state.messages, 0);
+    assert_in_range(bucket()->state.last_seq, KEYS + 1, 2 * KEYS - 1);
+    world_done();
+}
+
+/* Earlier releases wrote such an entry too. */
+static void a_start_replays_one_entry_for_all_keys_within_its_memory(void **state) {
+    begin(PINNED, 0);
+    fill_bucket();
+    const uint64_t index = bucket()->group.index_applied;
+    let_pass(HOUR_S);
+    STEP_UNTIL(bucket()->group.index_applied > index);
+    expect_markers();
+    lose_power();
+    memory_limit = LIMIT_BYTES;
+    world_open();
+    assert_in_range(peak_bytes, 1, LIMIT_BYTES);
+    expect_markers();
+    expect_markers_to_end_in_time();
+    world_done();
+}
+
+static void a_checkpoint_is_made_within_one_entry_for_all_keys(void **state) {
+    begin(PINNED, 0);
+    fill_bucket();
+    lose_power();
+    memory_limit = LIMIT_BYTES;
+    world_open();
+    const uint64_t index = bucket()->group.index_applied;
+    let_pass(HOUR_S);
+    STEP_UNTIL(bucket()->state.first_seq > KEYS / 4 * 3);
+    assert_int_equal(bucket()->group.index_applied, index);
+    assert_in_range(peak_bytes, 1, LIMIT_BYTES);
+    lose_power();
+    let_pass(50); /* a new entry would give the rest a later time */
+    world_open();
+    assert_int_equal(bucket()->group.index_loaded, index);
+    assert_in_range(peak_bytes, 1, LIMIT_BYTES);
+    expect_markers();
+    assert_int_equal(msg_index_get(bucket()->index, KEYS + 1)->time_ns,
+                     msg_index_get(bucket()->index, 2 * KEYS)->time_ns);
+    expect_markers_to_end_in_time();
+    world_done();
+}
+
+static void a_start_keeps_few_of_the_markers_of_a_checkpoint(void **state) {
+    begin(PINNED, 0);
+    fill_bucket();
+    let_pass(HOUR_S);
+    STEP_UNTIL(bucket()->state.first_seq > KEYS);
+    make_checkpoint();
+    assert_int_equal(bucket()->parts->heap_count, KEYS); /* the release before can read them */
+    lose_power();
+    memory_limit = LIMIT_BYTES;
+    world_open();
+    assert_in_range(bucket()->parts->heap_count, 1, KEYS / 10);
+    make_checkpoint();
+    lose_power();
+    world_open();
+    expect_markers();
+    expect_markers_to_end_in_time();
+    world_done();
+}
+
+typedef enum Removal { BY_AGE, BY_LOWER_TTL, BY_LOWER_HISTORY, BY_PURGE, REMOVALS } Removal;
+
+static void begin_removal(Removal how) {
+    if (how == BY_LOWER_TTL)
+        world_tell(API "STREAM.UPDATE.KV_b", "_INBOX.x", config(2, HOUR_S, 0));
+    else if (how == BY_LOWER_HISTORY)
+        world_tell(API "STREAM.UPDATE.KV_b", "_INBOX.x", config(1, 2 * HOUR_S, 0));
+    else if (how == BY_PURGE)
+        world_tell(API "STREAM.PURGE.KV_b", "_INBOX.x", text("{\"keep\":%u}", KEYS));
+}
+
+/* Each key keeps its newer value, so its subject comes onto the heap. */
+static void check_removal_of_old_values(Removal how) {
+    begin(0, 0);
+    world_succeed(API "STREAM.CREATE.KV_b", config(2, how == BY_AGE ? HOUR_S : 2 * HOUR_S, 0));
+    put_keys(KEYS);
+    let_pass(HOUR_S / 2);
+    put_keys(KEYS);
+    make_checkpoint();
+    lose_power();
+    memory_limit = LIMIT_BYTES;
+    let_pass(HOUR_S / 2);
+    world_open();
+    measured = bucket();
+    begin_removal(how);
+    const uint64_t crash_seq = how == BY_PURGE ? KEYS : KEYS / 4 * 3; /* a purge would not go on */
+    STEP_UNTIL(bucket()->state.first_seq > crash_seq);
+    assert_in_range(peak_bytes, 1, LIMIT_BYTES);
+    lose_power();
+    world_open();
+    STEP_UNTIL(bucket()->state.first_seq > KEYS);
+    assert_in_range(peak_bytes, 0, LIMIT_BYTES);
+    assert_int_equal(bucket()->state.messages, KEYS);
+    assert_int_equal(bucket()->state.num_subjects, KEYS);
+    world_done();
+}
+
+static void old_values_are_removed_within_the_memory(void **state) {
+    for (Removal how = 0; how < REMOVALS; how++)
+        check_removal_of_old_values(how);
+}
+
+/* ---- reads and writes meanwhile ---- */
+
+enum { FEW_KEYS = 3000, SMALL_CHECKPOINT_BYTES = 128 * 1024 }; /* an entry takes two keys then */
+
+static const char *get(unsigned key) {
+    return world_ask(text(API "DIRECT.GET.KV_b.$KV.b.%u", key), "");
+}
+
+static const char *put_if(unsigned key, uint64_t seq) {
+    return world_ask_with(text("$KV.b.%u", key),
+                          text("NATS/1.0\r\nNats-Expected-Last-Subject-Sequence: %llu\r\n\r\n",
+                               (unsigned long long)seq),
+                          "new");
+}
+
+static uint64_t last_of(unsigned key) {
+    return stream_last_of(bucket(), slice_of_text(text("$KV.b.%u", key)));
+}
+
+static void check_overdue_keys(bool has_own_ttl) {
+    unsigned key = FEW_KEYS;
+
+    begin(0, SMALL_CHECKPOINT_BYTES);
+    world_succeed(API "STREAM.CREATE.KV_b", config(1, has_own_ttl ? 0 : HOUR_S, 600));
+    for (unsigned i = 1; has_own_ttl && i <= FEW_KEYS; i++)
+        (void)world_ask_with(text("$KV.b.%u", i), "NATS/1.0\r\nNats-TTL: 1h\r\n\r\n", "v");
+    put_keys(has_own_ttl ? 0 : FEW_KEYS);
+    let_pass(HOUR_S / 2);
+    expect(world_ask_with("$KV.b.0", "NATS/1.0\r\nNats-TTL: 1h\r\n\r\n", "lives"), "\"seq\":3001");
+    let_pass(HOUR_S / 2 + 1);
+    STEP_UNTIL(bucket()->state.first_seq > 1);
+
+    expect(get(key), "404");
+    expect(world_ask(API "STREAM.MSG.GET.KV_b", text("{\"seq\":%u}", key)), "10037");
+    expect(world_ask(API "HW.KEYS.KV_b", "{\"prefix\":\"$KV.b.3000\"}"), "[]");
+    expect(put_if(key, key), "10071");
+
+    /* A client creates a key whose marker it has read. */
+    expect(put_if(--key, 0), "10071");
+    expect(get(key), "Nats-Marker-Reason: MaxAge");
+    expect(put_if(key, last_of(key)), "\"seq\":");
+    expect(get(key), "new");
+
+    expect(world_ask(API "HW.TOUCH.KV_b", text("{\"subject\":\"$KV.b.%u\",\"ttl\":\"1h\"}", --key)),
+           "10037");
+    key--;
+    expect(world_ask(API "HW.TXN", text("{\"ops\":[{\"bucket\":\"b\",\"key\":\"%u\",\"text\":\"x\","
+                                        "\"expected_seq\":%u}]}",
+                                        key, key)),
+           "\"error\"");
+    expect(get(key), "Nats-Marker-Reason: MaxAge");
+    key--;
+    expect(world_ask_with(text("$KV.b.%u", key),
+                          text("NATS/1.0\r\nNats-Batch-Id: b\r\nNats-Batch-Sequence: 1\r\n"
+                               "Nats-Batch-Commit: 1\r\n"
+                               "Nats-Expected-Last-Subject-Sequence: %u\r\n\r\n",
+                               key),
+                          "x"),
+           "10071");
+    expect(put_if(0, FEW_KEYS + 1), "\"seq\":");
+    assert_in_range(bucket()->state.first_seq, 2, FEW_KEYS / 2); /* none waited for the rest */
+
+    expect(world_ask_with("$KV.b.0",
+                          "NATS/1.0\r\nNats-Expected-Last-Subject-Sequence: 2000\r\n"
+                          "Nats-Expected-Last-Subject-Sequence-Subject: $KV.*.2000\r\n\r\n",
+                          "x"),
+           "10071");
+    STEP_UNTIL(bucket()->state.first_seq > FEW_KEYS);
+    const uint64_t last_seq = bucket()->state.last_seq, marker = last_of(FEW_KEYS);
+    assert_int_equal(last_seq, 2 * FEW_KEYS + 3);
+    lose_power();
+    world_open();
+    assert_int_equal(bucket()->state.last_seq, last_seq);
+    assert_int_equal(last_of(FEW_KEYS), marker);
+    world_done();
+}
+
+static void nobody_sees_a_key_whose_marker_waits(void **state) {
+    check_overdue_keys(false);
+    check_overdue_keys(true);
+}
+
+/* ---- keys with their own TTL ---- */
+
+static void an_index_file_copies_only_the_ttls_of_its_new_messages(void **state) {
+    enum { ROUNDS = 8, ROUND_KEYS = 512 };
+
+    begin(0, UINT64_C(1) << 20);
+    world_succeed(API "STREAM.CREATE.KV_b", config(1, 0, 0));
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        for (unsigned i = 0; i < ROUND_KEYS; i++)
+            (void)world_ask_with(text("$KV.b.%u.%u", round, i),
+                                 text("NATS/1.0\r\nNats-TTL: %uh\r\n\r\n", round + 1), "v");
+        bucket()->group.wants_index_file = true;
+        (void)journal_want_checkpoint(world.all[0]->journal);
+        STEP_UNTIL(bucket()->parts->build);
+        assert_in_range(bucket()->parts->build->dues.len, 1, ROUND_KEYS);
+        make_checkpoint();
+    }
+    lose_power();
+    world_open();
+    for (unsigned round = 1; round <= ROUNDS; round++) {
+        let_pass(HOUR_S);
+        world_step(200);
+        assert_int_equal(bucket()->state.messages, (ROUNDS - round) * ROUND_KEYS);
+    }
+    world_done();
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(keys_expire_in_bounded_entries_after_an_outage),
+        cmocka_unit_test(keys_expire_in_bounded_entries_when_the_ttl_is_lowered),
+        cmocka_unit_test(expiry_waits_for_a_checkpoint_and_a_purge_passes),
+        cmocka_unit_test(a_start_replays_one_entry_for_all_keys_within_its_memory),
+        cmocka_unit_test(a_checkpoint_is_made_within_one_entry_for_all_keys),
+        cmocka_unit_test(a_start_keeps_few_of_the_markers_of_a_checkpoint),
+        cmocka_unit_test(old_values_are_removed_within_the_memory),
+        cmocka_unit_test(nobody_sees_a_key_whose_marker_waits),
+        cmocka_unit_test(an_index_file_copies_only_the_ttls_of_its_new_messages),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,44 @@
+/* Receipts of the latest S3 commits of a bucket. They let any leader recognise a repeated write,
+ * even if the key has been written again since.
+ *
+ * A receipt is part of its commit's transaction, so all replicas have the same ones, and
+ * checkpoints and snapshots include them. A new one drops those that are too old or too many. */
+#pragma once
+
+#include "stream/message/stream_read.h"
+
+enum { WRITE_RECEIPTS_MAX = 50000, WRITE_RECEIPT_AGE_S_MAX = 300 };
+
+/* Zeroed: none. */
+typedef struct WriteId {
+    uint64_t high, low;
+} WriteId;
+
+static inline bool write_id_is_set(WriteId id) {
+    return id.high || id.low;
+}
+
+typedef struct WriteReceipt {
+    WriteId id;
+    uint64_t content;  /* a hash of what was written */
+    uint64_t replaced; /* hash_checksum of the nuid whose chunks the write has released, or 0 */
+    uint64_t seq;      /* the stream's last one after the transaction */
+    int64_t time_ns;
+    uint64_t version; /* 0, or twice the id that it has reported, plus 1 for a delete marker */
+} WriteReceipt;
+
+/* The form in a transaction, which lacks seq and time_ns. */
+void write_receipt_write(Buf *out, const WriteReceipt *receipt);
+/* A transaction is committed. bytes: what follows its operations; empty if it has no receipt. */
+void write_receipts_apply(Stream *stream, Slice bytes, int64_t time_ns);
+
+/* Receipts are numbered from 0. The stream has those from first up to, but without, end. */
+uint64_t write_receipts_first(const Stream *stream);
+uint64_t write_receipts_end(const Stream *stream);
+/* Both are borrowed until the next entry is applied. NULL: the stream has no such receipt. */
+const WriteReceipt *write_receipts_at(const Stream *stream, uint64_t number);
+const WriteReceipt *write_receipts_find(const Stream *stream, WriteId id);
+
+void write_receipts_save(Stream *stream, Buf *out);
+MUST_CHECK Status write_receipts_load(Stream *stream, Slice bytes);
+void write_receipts_clear(Stream *stream);
