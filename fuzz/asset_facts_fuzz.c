@@ -1,7 +1,7 @@
 /* Any bytes may be a catalog entry's. An assignment that is read can be changed, written and read
  * again. */
 #include "base/assert.h"
-#include "jetstream/catalog/asset_facts.h"
+#include "catalog/asset_facts.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len);
 

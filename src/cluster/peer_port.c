@@ -1,7 +1,7 @@
 #include "cluster/peer_port.h"
 
+#include "catalog/route/commit_relay.h"
 #include "cluster/peer_private.h"
-#include "jetstream/catalog/route/commit_relay.h"
 #include "proto/subject.h"
 
 static bool carries_accounts(const PeerLink *link) {

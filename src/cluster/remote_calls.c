@@ -5,8 +5,8 @@
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "base/slice_list.h"
+#include "catalog/catalog.h"
 #include "jetstream/api/api.h"
-#include "jetstream/catalog/catalog.h"
 #include "jetstream/object/object_service.h"
 
 enum {

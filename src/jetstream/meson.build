@@ -1,6 +1,5 @@
 # Streams, consumers and their API. One library; each subfolder adds its files, lowest first.
 foreach subfolder : [
-  'catalog',
   'object',
   'extension',
   'api',

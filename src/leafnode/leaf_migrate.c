@@ -1,7 +1,7 @@
 /* jetstream_cluster_migrate: the clients of a hub do not reach a leader that has lost its link to
  * that hub. So the server lets other replicas lead the account's streams meanwhile. On the main
  * worker. */
-#include "jetstream/catalog/meta/unfit.h"
+#include "catalog/meta/unfit.h"
 #include "leafnode/leaf_remote.h"
 
 typedef struct CutOffMail {

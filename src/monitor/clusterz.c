@@ -1,8 +1,8 @@
 /* /clusterz: the findings, the servers of the cluster, and the streams that are not healthy. */
 #include "base/mem.h"
-#include "jetstream/catalog/health/diagnosis_text.h"
-#include "jetstream/catalog/health/risk_text.h"
-#include "jetstream/catalog/health/settled_check.h"
+#include "catalog/health/diagnosis_text.h"
+#include "catalog/health/risk_text.h"
+#include "catalog/health/settled_check.h"
 #include "monitor/gather.h"
 #include "monitor/monitor.h"
 #include "monitor/monitor_pages.h"

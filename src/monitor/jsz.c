@@ -2,7 +2,7 @@
 
 #include "base/sort.h"
 #include "base/vec.h"
-#include "jetstream/catalog/meta/meta_view.h"
+#include "catalog/meta/meta_view.h"
 #include "journal/maintenance/erase.h"
 #include "journal/maintenance/scrubber.h"
 #include "journal/progress.h"

@@ -6,7 +6,7 @@
 
 #include "base/mem.h"
 #include "base/vec.h"
-#include "jetstream/catalog/health/settled_check.h"
+#include "catalog/health/settled_check.h"
 #include "journal/progress.h"
 #include "journal/store_space.h"
 #include "monitor/gather.h"

@@ -1,7 +1,7 @@
 #include "monitor/metrics_cluster.h"
 
-#include "jetstream/catalog/health/diagnosis_text.h"
-#include "jetstream/catalog/health/group_health.h"
+#include "catalog/health/diagnosis_text.h"
+#include "catalog/health/group_health.h"
 #include "monitor/metrics_text.h"
 #include "stream/lifecycle/read_replica_view.h"
 #include "stream/lifecycle/stream.h"

@@ -1,8 +1,8 @@
 /* The stats of replication on /metrics: holdwater_cluster_*. */
 #pragma once
 
-#include "jetstream/catalog/health/diagnosis.h"
-#include "jetstream/catalog/meta/meta_view.h"
+#include "catalog/health/diagnosis.h"
+#include "catalog/meta/meta_view.h"
 #include "monitor/metrics_read_replicas.h"
 
 /* These describe the replicas of streams on this server. */

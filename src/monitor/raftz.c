@@ -2,8 +2,8 @@
  * belongs to the system account, which is the default. Consumers are part of their stream's group.
  */
 #include "base/mem.h"
-#include "jetstream/catalog/catalog.h"
-#include "jetstream/catalog/meta/meta_view.h"
+#include "catalog/catalog.h"
+#include "catalog/meta/meta_view.h"
 #include "monitor/gather.h"
 #include "monitor/monitor.h"
 #include "monitor/monitor_pages.h"

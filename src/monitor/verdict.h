@@ -2,7 +2,7 @@
  * /metrics gather it along with their own parts. */
 #pragma once
 
-#include "jetstream/catalog/health/cluster_findings.h"
+#include "catalog/health/cluster_findings.h"
 
 /* Zero it. */
 typedef struct Verdict {

@@ -4,9 +4,9 @@
 #pragma once
 
 #include "base/buf.h"
+#include "catalog/health/own_check.h"
 #include "io/timer.h"
 #include "io/worker.h"
-#include "jetstream/catalog/health/own_check.h"
 #include "server/config/options.h"
 #include "tls/tls_context.h"
 

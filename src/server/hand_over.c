@@ -1,9 +1,9 @@
 #include "server/hand_over.h"
 
 #include "base/mem.h"
+#include "catalog/meta/step_down.h"
 #include "cluster/link.h"
 #include "io/clock.h"
-#include "jetstream/catalog/meta/step_down.h"
 #include "journal/raft/replica.h"
 
 #define LOOK_NS ((uint64_t)15 * NS_PER_MS)

@@ -9,8 +9,8 @@
  * The main worker ticks, and each tick visits the catalog's worker. */
 #include "base/log.h"
 #include "base/mem.h"
+#include "catalog/absence.h"
 #include "io/clock.h"
-#include "jetstream/catalog/absence.h"
 #include "jetstream/object/bucket/bucket_ops.h"
 #include "jetstream/object/bucket/declared_bucket.h"
 #include "server/backup/backup_thread.h"

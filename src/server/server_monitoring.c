@@ -1,10 +1,10 @@
 /* Registers the monitoring pages, and opens the HTTP port. */
 
 #include "base/log.h"
+#include "catalog/health/server_summary.h"
 #include "front/client/accstatz.h"
 #include "front/client/connz.h"
 #include "io/clock.h"
-#include "jetstream/catalog/health/server_summary.h"
 #include "proto/url.h"
 #include "server/config/public_host.h"
 #include "server/config/version.h"

@@ -9,12 +9,12 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "catalog/catalog.h"
 #include "io/clock.h"
 #include "io/path_check.h"
 #include "io/process.h"
 #include "io/service_manager.h"
 #include "io/thread.h"
-#include "jetstream/catalog/catalog.h"
 #include "server/server_duplicate.h"
 #include "server/server_private.h"
 #include "server/store_dir.h"

@@ -1,9 +1,9 @@
 #include "server/wiring.h"
 
 #include "base/mem.h"
+#include "catalog/plan/leader_balance.h"
 #include "front/client/key/key_login.h"
 #include "io/clock.h"
-#include "jetstream/catalog/plan/leader_balance.h"
 #include "proto/subject.h"
 #include "server/config/advertise.h"
 #include "server/config/feature_flags.h"

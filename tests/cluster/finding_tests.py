@@ -357,6 +357,6 @@ def each_kind_of_finding_is_documented_and_tested(_):
     tests = "".join(path.read_text() for path in (ROOT / "tests").glob("*/*.py"))
     table = re.findall(r"(?m)^\| (`.*`) \| (critical|warning|info) \| (yes|no) \|", (ROOT / "docs/reference/monitoring.md").read_text())
     documented = {kind: (severity, blocks) for kinds, severity, blocks in table for kind in re.findall(r"\w+", kinds)}
-    rows = re.findall(r'KIND\(\w+, "(\w+)", (\w+), (\w+)\)', (ROOT / "src/jetstream/catalog/health/findings.def").read_text())
+    rows = re.findall(r'KIND\(\w+, "(\w+)", (\w+), (\w+)\)', (ROOT / "src/catalog/health/findings.def").read_text())
     assert rows and documented == {kind: (severity.lower(), "no" if effect == "NONE" else "yes") for kind, severity, effect in rows}
     assert documented.keys() <= set(re.findall(r'(?:yield |until_found\([^,]+, [^,]+, |assert )"(\w+)"', tests))

@@ -2,7 +2,7 @@
  * the lead. */
 #pragma once
 
-#include "jetstream/catalog/meta/step_down.h"
+#include "catalog/meta/step_down.h"
 #include "rig/wrap.h"
 #include "stream/call/group_view.h"
 

@@ -1,6 +1,6 @@
 #include "cluster_copies.h"
 
-#include "jetstream/catalog/catalog.h"
+#include "catalog/catalog.h"
 #include "journal/raft/replica_status.h"
 
 /* A replica that keeps up may be a second behind what it has heard, over a slow link. */

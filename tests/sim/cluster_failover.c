@@ -3,6 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "catalog/catalog_private.h"
+#include "catalog/meta/catalog_cluster.h"
+#include "catalog/meta/membership.h"
 #include "cluster_ambush.h"
 #include "cluster_faults.h"
 #include "cluster_followers.h"
@@ -11,9 +14,6 @@
 #include "cluster_transfers.h"
 #include "cluster_watch.h"
 #include "cluster_watchers.h"
-#include "jetstream/catalog/catalog_private.h"
-#include "jetstream/catalog/meta/catalog_cluster.h"
-#include "jetstream/catalog/meta/membership.h"
 #include "journal/raft/replica_renew.h"
 #include "link_sim.h"
 #include "machine_sim.h"

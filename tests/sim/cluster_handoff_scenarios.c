@@ -1,6 +1,6 @@
 /* Leaders that go while clients publish: at a request, or because of their disk. */
+#include "catalog/health/diagnosis.h"
 #include "cluster_stage.h"
-#include "jetstream/catalog/health/diagnosis.h"
 #include "stream/write/handoff.h"
 
 enum { SLOW_MS = 1000, HAND_OVER_MS = 10 * 1000, FAR_MS = 125 };

@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "catalog/meta/meta_members.h"
 #include "cluster_clients.h"
 #include "cluster_faults.h"
-#include "jetstream/catalog/meta/meta_members.h"
 #include "stream/config/assignment_check.h"
 
 static uint64_t heal_ms, leaders_ms;

@@ -1,9 +1,9 @@
 /* Runs in which single links between servers are broken, while other servers reach both ends. */
+#include "catalog/meta/link_watch.h"
 #include "cluster_healing.h"
 #include "cluster_links.h"
 #include "cluster_regions.h"
 #include "cluster_stage.h"
-#include "jetstream/catalog/meta/link_watch.h"
 
 enum {
     STREAMS = 6,

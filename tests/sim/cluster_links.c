@@ -1,10 +1,10 @@
 #include "cluster_links.h"
 
+#include "catalog/catalog_private.h"
 #include "cluster_clients.h"
 #include "cluster_faults.h"
 #include "cluster_healing.h"
 #include "cluster_watch.h"
-#include "jetstream/catalog/catalog_private.h"
 #include "stream/lifecycle/stream_assignment.h"
 
 enum {

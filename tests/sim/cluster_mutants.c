@@ -2,16 +2,16 @@
 
 #include <string.h>
 
+#include "catalog/health/group_health.h"
+#include "catalog/health/health.h"
+#include "catalog/meta/census.h"
+#include "catalog/route/stream_route.h"
 #include "cluster/peer_heartbeats.h"
 #include "cluster_damage.h"
 #include "cluster_retention.h"
 #include "cluster_transfers.h"
 #include "cluster_world.h"
 #include "io/clock.h"
-#include "jetstream/catalog/health/group_health.h"
-#include "jetstream/catalog/health/health.h"
-#include "jetstream/catalog/meta/census.h"
-#include "jetstream/catalog/route/stream_route.h"
 #include "journal/raft/witness_private.h"
 #include "store/format/witness_file.h"
 #include "stream/call/call.h"

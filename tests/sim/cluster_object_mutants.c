@@ -1,7 +1,7 @@
 /* The mutations of cluster_mutants.h that concern objects. */
+#include "catalog/bucket_change.h"
 #include "cluster_mutants.h"
 #include "cluster_object_clients.h"
-#include "jetstream/catalog/bucket_change.h"
 #include "jetstream/object/write/object_commit.h"
 #include "machine_sim.h"
 #include "stream/write/object/chunk_sweep.h"

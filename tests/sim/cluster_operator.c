@@ -2,14 +2,14 @@
 
 #include <stdio.h>
 
+#include "catalog/health/health.h"
+#include "catalog/health/settled_check.h"
 #include "cluster_clients.h"
 #include "cluster_copies.h"
 #include "cluster_faults.h"
 #include "cluster_sim.h"
 #include "cluster_watch.h"
 #include "io/clock.h"
-#include "jetstream/catalog/health/health.h"
-#include "jetstream/catalog/health/settled_check.h"
 #include "machine_sim.h"
 
 enum { OPERATIONS = 10, SERVERS_MIN = 3, PATIENCE_MS = 60 * 1000, POLL_MS = 100 };

@@ -1,11 +1,11 @@
 /* Scenarios with an operator or far servers. */
+#include "catalog/meta/barrier.h"
 #include "cluster_copies.h"
 #include "cluster_healing.h"
 #include "cluster_operator.h"
 #include "cluster_stage.h"
 #include "cluster_transfers.h"
 #include "jetstream/api/api.h"
-#include "jetstream/catalog/meta/barrier.h"
 #include "stream/lifecycle/stream_assignment.h"
 
 enum { FAR_MS = 250 };

@@ -1,8 +1,8 @@
 /* Read replicas: streams of the east (n0 to n2) with a learner in the west (n3, n4). */
+#include "catalog/health/health.h"
 #include "cluster_regions.h"
 #include "cluster_stage.h"
 #include "cluster_watchers.h"
-#include "jetstream/catalog/health/health.h"
 #include "stream/consumer/hosting.h"
 
 enum { FIRST_OF_WEST = 3, ROUND_TRIP_MS = 80, SILENCE_MS = 7000, ABSENCE_MS = 310 * 1000 };

@@ -1,7 +1,7 @@
 /* Super-clusters: their bootstrap, where streams go, and clusters that are cut off or lost. */
+#include "catalog/health/health.h"
 #include "cluster_regions.h"
 #include "cluster_stage.h"
-#include "jetstream/catalog/health/health.h"
 
 enum { SILENCE_MS = 7000, NO_PEERS = 10005, NOT_AVAILABLE = 10008, OFFLINE = 10118 };
 

@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "base/limits.h"
+#include "catalog/catalog_private.h"
+#include "catalog/route/read_route.h"
 #include "cluster_clients.h"
 #include "cluster_watch.h"
-#include "jetstream/catalog/catalog_private.h"
-#include "jetstream/catalog/route/read_route.h"
 #include "link_sim.h"
 #include "machine_sim.h"
 #include "stream/lifecycle/stream_assignment.h"

@@ -1,9 +1,9 @@
 /* Regions that start without their link, or hand their streams over. The east has n0, and the west
  * n3. */
+#include "catalog/meta/membership.h"
 #include "cluster_failover.h"
 #include "cluster_regions.h"
 #include "cluster_stage.h"
-#include "jetstream/catalog/meta/membership.h"
 
 enum { IN_EAST = 0, IN_WEST = 3, WAIT_MS = MEMBERSHIP_WAIT_NS / NS_PER_MS, START_MS = 15 * 1000 };
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "catalog/catalog.h"
 #include "cluster_ambush.h"
 #include "cluster_bucket.h"
 #include "cluster_clients.h"
@@ -19,7 +20,6 @@
 #include "cluster_watch.h"
 #include "cluster_watchers.h"
 #include "disk_sim.h"
-#include "jetstream/catalog/catalog.h"
 #include "journal/raft/replica_private.h"
 #include "journal/raft/replica_renew.h"
 

@@ -5,13 +5,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "catalog/catalog.h"
 #include "cluster_clients.h"
 #include "cluster_damage.h"
 #include "cluster_faults.h"
 #include "cluster_sim.h"
 #include "cluster_watch.h"
 #include "disk_sim.h"
-#include "jetstream/catalog/catalog.h"
 #include "journal/raft/replica_private.h"
 #include "link_sim.h"
 #include "machine_sim.h"

@@ -1,8 +1,8 @@
 /* Runs in which a server's memory differs from its log: clocks, consumers, sources, restores. */
 #include <stdio.h>
 
+#include "catalog/catalog_takeover.h"
 #include "cluster_stage.h"
-#include "jetstream/catalog/catalog_takeover.h"
 #include "stream/lifecycle/stream_assignment.h"
 
 enum { TEXT_BYTES = 128, FOLLOW_MS = 15 * 1000 };

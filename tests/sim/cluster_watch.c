@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/hash.h"
+#include "catalog/catalog.h"
 #include "cluster_clients.h"
 #include "cluster_damage.h"
 #include "cluster_followers.h"
@@ -11,7 +12,6 @@
 #include "cluster_object_clients.h"
 #include "cluster_regions.h"
 #include "cluster_watchers.h"
-#include "jetstream/catalog/catalog.h"
 #include "journal/raft/replica_private.h"
 #include "link_sim.h"
 #include "machine_sim.h"

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "catalog/catalog_private.h"
 #include "clock_sim.h"
 #include "cluster/cluster.h"
 #include "cluster/jetstream_links.h"
@@ -21,7 +22,6 @@
 #include "disk_sim.h"
 #include "index_sim.h"
 #include "io/loop.h"
-#include "jetstream/catalog/catalog_private.h"
 #include "jetstream/start/jetstream.h"
 #include "journal/group_share.h"
 #include "journal/journal_private.h"

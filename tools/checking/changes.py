@@ -17,7 +17,7 @@ RULES: dict[str, tuple[str, ...]] = {
     r"(src|tests/(lib|rig|sim|takeover))/.*|meson.*": OF_THE_SERVER,
     r"src/(io/.*|base/(shared|log)\..)": ("tsan",),
     r"src/(io|store|journal)/.*": ("crash", "faults"),
-    r"(src/(consensus|cluster|journal|store|jetstream/catalog)|tests/(upgrade|cluster))/.*": (
+    r"(src/(consensus|cluster|journal|store|catalog)|tests/(upgrade|cluster))/.*": (
         "rolling",
         "operations",
     ),

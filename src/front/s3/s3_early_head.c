@@ -2,8 +2,8 @@
  * a new version, so a versioned bucket waits longer. This server's catalog tells which it is: the
  * request may be slow because the bucket has no leader. */
 #include "base/mem.h"
+#include "catalog/catalog.h"
 #include "front/s3/s3_connection_private.h"
-#include "jetstream/catalog/catalog.h"
 #include "proto/bucket.h"
 #include "stream/call/jetstream_root.h"
 #include "stream/config/versioning.h"

@@ -1,8 +1,8 @@
 /* Endpoints of consumers: create, info, list, delete, pause, unpin, reset. */
 #include "base/limits.h"
+#include "catalog/listings.h"
+#include "catalog/route/host_route.h"
 #include "jetstream/api/api_private.h"
-#include "jetstream/catalog/listings.h"
-#include "jetstream/catalog/route/host_route.h"
 #include "proto/timefmt.h"
 #include "stream/consumer/consumer_owner.h"
 #include "stream/consumer/consumer_resume.h"

@@ -1,9 +1,9 @@
 /* Requests that a stream, a consumer or the catalog be led by another server. */
 #include "base/mem.h"
+#include "catalog/catalog.h"
+#include "catalog/meta/step_down.h"
+#include "catalog/plan/leader_balance.h"
 #include "jetstream/api/api_private.h"
-#include "jetstream/catalog/catalog.h"
-#include "jetstream/catalog/meta/step_down.h"
-#include "jetstream/catalog/plan/leader_balance.h"
 #include "stream/call/group_view.h"
 #include "stream/consumer/hosting.h"
 

@@ -1,9 +1,9 @@
 /* Endpoints of one stream: info, purge, delete of a message. */
 #include "base/limits.h"
+#include "catalog/alternates.h"
+#include "catalog/listings.h"
 #include "jetstream/api/api_private.h"
 #include "jetstream/api/subjects_page.h"
-#include "jetstream/catalog/alternates.h"
-#include "jetstream/catalog/listings.h"
 #include "jetstream/object/version/client_writes.h"
 #include "proto/headers.h"
 #include "stream/call/call.h"

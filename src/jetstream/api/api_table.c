@@ -1,11 +1,11 @@
 /* The table of endpoints: subject, body, scope and handler of each. */
 #include <string.h>
 
+#include "catalog/catalog.h"
+#include "catalog/catalog_loss.h"
+#include "catalog/keys/key_api.h"
+#include "catalog/plan/balance_request.h"
 #include "jetstream/api/api_private.h"
-#include "jetstream/catalog/catalog.h"
-#include "jetstream/catalog/catalog_loss.h"
-#include "jetstream/catalog/keys/key_api.h"
-#include "jetstream/catalog/plan/balance_request.h"
 #include "jetstream/extension/hw_api.h"
 #include "jetstream/extension/txn.h"
 #include "proto/subject.h"

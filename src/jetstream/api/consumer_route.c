@@ -2,10 +2,10 @@
 
 #include <string.h>
 
+#include "catalog/route/read_route.h"
+#include "catalog/route/stream_route.h"
 #include "jetstream/api/forward.h"
 #include "jetstream/api/plain_call.h"
-#include "jetstream/catalog/route/read_route.h"
-#include "jetstream/catalog/route/stream_route.h"
 #include "stream/call/remote_pulls.h"
 #include "stream/consumer/consumer_owner.h"
 #include "stream/consumer/hosting.h"

@@ -1,7 +1,7 @@
 #include "jetstream/api/msg_answer.h"
 
 #include "base/mem.h"
-#include "jetstream/catalog/listings.h"
+#include "catalog/listings.h"
 #include "proto/base64.h"
 #include "proto/json.h"
 #include "proto/timefmt.h"

@@ -1,9 +1,9 @@
 #include "jetstream/api/plain_call.h"
 
+#include "catalog/route/call_route.h"
+#include "catalog/route/stream_route.h"
 #include "jetstream/api/forward.h"
 #include "jetstream/api/shared_request.h"
-#include "jetstream/catalog/route/call_route.h"
-#include "jetstream/catalog/route/stream_route.h"
 #include "journal/raft/replica.h"
 #include "stream/message/stream_read.h"
 

@@ -1,6 +1,6 @@
 #include "jetstream/api/shared_request.h"
 
-#include "jetstream/catalog/route/stream_route.h"
+#include "catalog/route/stream_route.h"
 #include "proto/bucket.h"
 #include "proto/subject.h"
 

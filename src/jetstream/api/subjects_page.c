@@ -2,7 +2,7 @@
 
 #include "base/limits.h"
 #include "base/mem.h"
-#include "jetstream/catalog/listings.h"
+#include "catalog/listings.h"
 #include "proto/json.h"
 #include "proto/subject.h"
 #include "stream/index/subject_order.h"

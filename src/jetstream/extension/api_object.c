@@ -1,7 +1,7 @@
 /* Answers HW.OBJECT.GET: a range of an object. */
 #include "base/mem.h"
-#include "jetstream/catalog/route/call_route.h"
-#include "jetstream/catalog/route/stream_route.h"
+#include "catalog/route/call_route.h"
+#include "catalog/route/stream_route.h"
 #include "jetstream/extension/hw_api.h"
 #include "jetstream/object/object_store.h"
 #include "proto/bucket.h"

@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "catalog/catalog.h"
+#include "catalog/route/call_route.h"
 #include "io/clock.h"
-#include "jetstream/catalog/catalog.h"
-#include "jetstream/catalog/route/call_route.h"
 #include "jetstream/extension/txn_cluster.h"
 #include "journal/outcomes.h"
 #include "journal/store_space.h"

@@ -10,7 +10,7 @@
  * place; what a checkpoint has is told by the number that each stream keeps. */
 #pragma once
 
-#include "jetstream/catalog/catalog.h"
+#include "catalog/catalog.h"
 #include "jetstream/extension/stream_txn.h"
 
 #define TXN_SUBJECT LIT("$JS.API.HW.TXN")

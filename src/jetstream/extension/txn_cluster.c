@@ -2,8 +2,8 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "jetstream/catalog/route/call_route.h"
-#include "jetstream/catalog/route/commit_relay.h"
+#include "catalog/route/call_route.h"
+#include "catalog/route/commit_relay.h"
 #include "jetstream/extension/txn_step.h"
 #include "journal/raft/replica.h"
 #include "proto/json_members.h"

@@ -4,7 +4,7 @@
 
 #include "bus/extensions.h"
 #include "bus/rights.h"
-#include "jetstream/catalog/bucket_settings.h"
+#include "catalog/bucket_settings.h"
 #include "proto/bucket.h"
 #include "proto/grants/bucket_grants.h"
 #include "stream/call/restriction.h"

@@ -3,7 +3,7 @@
 
 #include "base/limits.h"
 #include "base/mem.h"
-#include "jetstream/catalog/route/call_route.h"
+#include "catalog/route/call_route.h"
 #include "jetstream/object/bucket/rules_call.h"
 #include "jetstream/object/call_admission.h"
 #include "jetstream/object/object_fence.h"

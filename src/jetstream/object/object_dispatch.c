@@ -1,7 +1,7 @@
 /* A call where it has arrived: checks the bucket, runs the verb, and takes its answer. */
-#include "jetstream/catalog/route/call_route.h"
-#include "jetstream/catalog/route/read_route.h"
-#include "jetstream/catalog/route/stream_route.h"
+#include "catalog/route/call_route.h"
+#include "catalog/route/read_route.h"
+#include "catalog/route/stream_route.h"
 #include "jetstream/object/object_fence.h"
 #include "jetstream/object/object_service.h"
 #include "stream/consumer/consumer_stream.h"

@@ -1,7 +1,7 @@
 /* What cluster_takeover*.c share. */
 #pragma once
 
-#include "jetstream/catalog/catalog_takeover.h"
+#include "catalog/catalog_takeover.h"
 #include "jetstream/takeover/cluster_takeover.h"
 #include "jetstream/takeover/planned_archive.h"
 

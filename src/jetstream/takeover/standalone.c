@@ -1,7 +1,7 @@
 #include "jetstream/takeover/standalone.h"
 
-#include "jetstream/catalog/catalog.h"
-#include "jetstream/catalog/store_summary.h"
+#include "catalog/catalog.h"
+#include "catalog/store_summary.h"
 #include "jetstream/takeover/standalone_txn.h"
 #include "jetstream/takeover/takeover_world.h"
 #include "journal/raft/replica_renew.h"

@@ -1,7 +1,7 @@
 #include "jetstream/takeover/takeover.h"
 
 #include "base/mem.h"
-#include "jetstream/catalog/keys/catalog_keys.h"
+#include "catalog/keys/catalog_keys.h"
 #include "jetstream/takeover/takeover_driver.h"
 #include "jetstream/takeover/takeover_world.h"
 #include "journal/progress.h"

@@ -5,8 +5,8 @@
  * from an archive (archive/restore.h) and exists when it is whole. */
 #pragma once
 
+#include "catalog/keys/stored_key.h"
 #include "io/atomic_count.h"
-#include "jetstream/catalog/keys/stored_key.h"
 #include "jetstream/start/jetstream.h"
 #include "jetstream/takeover/nats_stream.h"
 #include "journal/progress.h"

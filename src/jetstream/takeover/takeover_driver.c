@@ -3,7 +3,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "bus/request.h"
-#include "jetstream/catalog/catalog.h"
+#include "catalog/catalog.h"
 #include "journal/progress.h"
 #include "proto/json.h"
 

@@ -1,6 +1,6 @@
 /* What a replica does about a disk that is slow, or hangs without an error. Raft does not notice
  * one, as heartbeats and their replies need no write. The server decides whether its leaders
- * should go (jetstream/catalog/meta/disk_watch.h). */
+ * should go (catalog/meta/disk_watch.h). */
 #include "journal/raft/replica_private.h"
 
 enum {

@@ -5,11 +5,11 @@
 
 #include "base/bytes.h"
 #include "base/hash.h"
+#include "catalog/store_summary.h"
 #include "io/clock.h"
 #include "io/disk.h"
 #include "io/folder_claim.h"
 #include "io/process.h"
-#include "jetstream/catalog/store_summary.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
 #include "server/backup/backup_room.h"

@@ -1,9 +1,9 @@
 #include "server/backup/backup_status.h"
 
 #include "base/mem.h"
+#include "catalog/health/own_check.h"
 #include "io/clock.h"
 #include "io/disk.h"
-#include "jetstream/catalog/health/own_check.h"
 #include "monitor/metrics_text.h"
 #include "proto/json.h"
 #include "proto/json_members.h"

@@ -1,9 +1,9 @@
 #include "server/backup/membership.h"
 
 #include "base/sort.h"
-#include "jetstream/catalog/catalog_takeover.h"
-#include "jetstream/catalog/meta/cluster_history.h"
-#include "jetstream/catalog/meta/members.h"
+#include "catalog/catalog_takeover.h"
+#include "catalog/meta/cluster_history.h"
+#include "catalog/meta/members.h"
 
 static bool cut_name(Slice *list, Slice *out_name) {
     return list->len && slice_cut(list, ' ', out_name);

@@ -1,6 +1,6 @@
 #include "server/backup/plain_backup.h"
 
-#include "jetstream/catalog/store_summary.h"
+#include "catalog/store_summary.h"
 #include "proto/json_members.h"
 #include "server/backup/backup_room.h"
 #include "server/command/check_command.h"

@@ -6,7 +6,7 @@
 #include "base/bytes.h"
 #include "base/map.h"
 #include "base/mem.h"
-#include "jetstream/catalog/store_summary.h"
+#include "catalog/store_summary.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
 #include "server/command/trial_start.h"
@@ -30,7 +30,7 @@ static void on_record(void *cookie, const Record *record) {
         add_facts(cookie, record->subject, record->payload);
 }
 
-/* The catalog's state (jetstream/catalog/catalog.c): version, last group, count, then key and
+/* The catalog's state (catalog/catalog.c): version, last group, count, then key and
  * facts. */
 static void on_state(void *cookie, uint32_t group, uint64_t index, Slice state) {
     uint32_t version, last, count, key_len, json_len;

@@ -3,9 +3,9 @@
 
 #include "base/log.h"
 #include "base/sort.h"
+#include "catalog/store_summary.h"
 #include "io/clock.h"
 #include "io/process.h"
-#include "jetstream/catalog/store_summary.h"
 #include "jetstream/takeover/standalone.h"
 #include "proto/bucket.h"
 #include "proto/json_members.h"

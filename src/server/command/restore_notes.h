@@ -1,7 +1,7 @@
 /* What an operator should know of a store that was just restored. */
 #pragma once
 
-#include "jetstream/catalog/store_summary.h"
+#include "catalog/store_summary.h"
 
 /* Its number of streams, its S3 keys, which may have been revoked since, and the buckets whose
  * lifecycle rules are paused. Lines, or JSON members; nothing if the summary is locked. */

@@ -2,7 +2,7 @@
 
 #include <ctype.h>
 
-#include "jetstream/catalog/store_summary.h"
+#include "catalog/store_summary.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"

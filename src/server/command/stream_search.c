@@ -3,10 +3,10 @@
 #include <ftw.h>
 #include <stdio.h>
 
+#include "catalog/store_summary.h"
 #include "io/clock.h"
 #include "io/disk.h"
 #include "io/path_check.h"
-#include "jetstream/catalog/store_summary.h"
 #include "proto/timefmt.h"
 #include "server/backup/download.h"
 #include "server/command/check_command.h"

@@ -2,7 +2,7 @@
  * Only the system account can ask for them. */
 #pragma once
 
-#include "jetstream/catalog/health/own_check.h"
+#include "catalog/health/own_check.h"
 #include "monitor/page.h"
 #include "server/config/options.h"
 

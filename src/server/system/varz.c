@@ -1,12 +1,12 @@
 #include "server/system/varz.h"
 
 #include "auth/access_key.h"
+#include "catalog/meta/meta_view.h"
 #include "cluster/cluster.h"
 #include "front/client/clients.h"
 #include "io/clock.h"
 #include "io/process.h"
 #include "io/thread.h"
-#include "jetstream/catalog/meta/meta_view.h"
 #include "leafnode/leafnodes.h"
 #include "monitor/gateway_servers.h"
 #include "monitor/gather.h"

@@ -78,11 +78,11 @@ typedef enum RecordType {
     RECORD_MEMBER = 45,     /* group 0: a server joins the cluster. subject: its name; payload: u32
                                number, u64 store */
     RECORD_CLUSTER = 44,    /* group 0: this server has promised itself to a cluster
-                               (jetstream/catalog/meta/catalog_cluster.c) */
+                               (catalog/meta/catalog_cluster.c) */
     RECORD_ASSIGNMENT = 50, /* group 0: the replicas of a stream change. As RECORD_STREAM_PUT */
-    RECORD_SERVER = 51,     /* group 0: a member changes (jetstream/catalog/meta/meta_members.h) */
+    RECORD_SERVER = 51,     /* group 0: a member changes (catalog/meta/meta_members.h) */
     RECORD_SERVER_CLUSTER = 52, /* group 0: a member is in that cluster
-                                   (jetstream/catalog/meta/super_cluster.c) */
+                                   (catalog/meta/super_cluster.c) */
     RECORD_LEVEL = 53, /* group 0: the cluster has level 8 (catalog/meta/cluster_level.c) */
     RECORD_LEVEL_9 = 54,
     RECORD_LEVEL_10 = 55,

@@ -8,9 +8,9 @@
 
 #include <cmocka.h>
 
+#include "catalog/health/leader_advisory.h"
+#include "catalog/meta/step_down.h"
 #include "io/clock.h"
-#include "jetstream/catalog/health/leader_advisory.h"
-#include "jetstream/catalog/meta/step_down.h"
 #include "proto/archive.h"
 #include "rig/heir.h"
 #include "rig/world.h"

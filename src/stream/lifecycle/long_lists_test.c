@@ -9,7 +9,7 @@
 
 #include "base/map.h"
 #include "base/mem.h"
-#include "jetstream/catalog/catalog_private.h"
+#include "catalog/catalog_private.h"
 #include "rig/long_lists.h"
 #include "rig/world.h"
 #include "rig/wrap.h"

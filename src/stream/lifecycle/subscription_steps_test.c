@@ -8,8 +8,8 @@
 
 #include <cmocka.h>
 
+#include "catalog/meta/step_down.h"
 #include "io/clock.h"
-#include "jetstream/catalog/meta/step_down.h"
 #include "jetstream/start/jetstream.h"
 #include "proto/archive.h"
 #include "proto/s2.h"

@@ -3,8 +3,8 @@
 #include "auth/access_key.h"
 #include "auth/secret.h"
 #include "base/mem.h"
+#include "catalog/keys/key_cache.h"
 #include "front/client/client_private.h"
-#include "jetstream/catalog/keys/key_cache.h"
 #include "stream/client/requests.h"
 
 /* Less than the margin that a revocation adds to a lease. */

@@ -2,10 +2,10 @@
  * key. It follows the key: new grants apply to its clients, and they are closed when it ends. */
 #pragma once
 
+#include "catalog/keys/key_users.h"
 #include "front/client/client.h"
 #include "front/client/clients.h"
 #include "front/client/key/key_rights.h"
-#include "jetstream/catalog/keys/key_users.h"
 #include "proto/grants/key_grants.h"
 
 typedef enum KeyLoginState {

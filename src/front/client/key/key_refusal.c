@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "bus/import.h"
 #include "bus/mail_credit.h"
-#include "jetstream/catalog/catalog.h"
+#include "catalog/catalog.h"
 #include "proto/subject.h"
 #include "stream/index/prefix_filter.h"
 

@@ -11,8 +11,8 @@
 #include "auth/permissions.h"
 #include "base/arena.h"
 #include "base/vec.h"
+#include "catalog/keys/stored_key.h"
 #include "io/worker.h"
-#include "jetstream/catalog/keys/stored_key.h"
 #include "proto/grants/key_grants.h"
 
 #define KEY_INBOX_PREFIX LIT("_INBOX.")

@@ -3,8 +3,8 @@
  * would else outlast its key. */
 #pragma once
 
+#include "catalog/keys/key_cache.h"
 #include "front/s3/s3_connection.h"
-#include "jetstream/catalog/keys/key_cache.h"
 
 /* Zeroed, it is stopped. */
 typedef struct KeyGuard {

@@ -1,8 +1,8 @@
 #include "front/s3/bucket/s3_bucket_policy.h"
 
+#include "catalog/bucket_settings.h"
 #include "front/s3/bucket/s3_bucket_request.h"
 #include "front/s3/s3_xml.h"
-#include "jetstream/catalog/bucket_settings.h"
 
 static void respond_policy(S3Request *request, const BucketInfo *info) {
     const Slice json = info->settings[BUCKET_POLICY];

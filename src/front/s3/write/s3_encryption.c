@@ -1,6 +1,6 @@
 #include "front/s3/write/s3_encryption.h"
 
-#include "jetstream/catalog/keys/s3_ports.h"
+#include "catalog/keys/s3_ports.h"
 
 #define HEADER "x-amz-server-side-encryption"
 

@@ -1,7 +1,7 @@
 #include "jetstream/object/bucket/bucket_ops.h"
 
-#include "jetstream/catalog/bucket_change.h"
-#include "jetstream/catalog/bucket_settings.h"
+#include "catalog/bucket_change.h"
+#include "catalog/bucket_settings.h"
 #include "jetstream/object/bucket/bucket_verbs.h"
 #include "jetstream/object/bucket/list_walk.h"
 #include "proto/bucket.h"

@@ -1,7 +1,7 @@
 #include "jetstream/object/bucket/bucket_verbs.h"
 
-#include "jetstream/catalog/catalog.h"
-#include "jetstream/catalog/stream_list.h"
+#include "catalog/catalog.h"
+#include "catalog/stream_list.h"
 #include "jetstream/object/bucket/bucket_info.h"
 #include "jetstream/object/bucket/list_walk.h"
 #include "jetstream/object/object_store.h"

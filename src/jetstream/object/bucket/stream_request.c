@@ -1,9 +1,9 @@
 #include "jetstream/object/bucket/stream_request.h"
 
 #include "base/nuid.h"
-#include "jetstream/catalog/bucket_change.h"
-#include "jetstream/catalog/catalog.h"
-#include "jetstream/catalog/route/call_route.h"
+#include "catalog/bucket_change.h"
+#include "catalog/catalog.h"
+#include "catalog/route/call_route.h"
 #include "jetstream/object/bucket/bucket_verbs.h"
 #include "proto/bucket.h"
 #include "proto/headers.h"

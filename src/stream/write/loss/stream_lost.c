@@ -1,8 +1,8 @@
 /* Recovery of entries that the disk has lost. Their messages still take their sequences, as damaged
  * ones, so that later messages keep theirs. */
 #include "base/log.h"
+#include "catalog/catalog.h"
 #include "io/clock.h"
-#include "jetstream/catalog/catalog.h"
 #include "journal/outcomes.h"
 #include "proto/subject.h"
 #include "stream/write/batch/stream_batch.h"

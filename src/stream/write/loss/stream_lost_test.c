@@ -9,8 +9,8 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "catalog/catalog.h"
 #include "io/disk.h"
-#include "jetstream/catalog/catalog.h"
 #include "rig/world_stream.h"
 #include "sim/disk_sim.h"
 #include "store/index_file/index_file.h"
