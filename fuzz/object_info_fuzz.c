@@ -1,7 +1,7 @@
 /* Any bytes as an object's description. What is written of it can be read, and names the same
  * bytes. */
 #include "base/assert.h"
-#include "jetstream/object/object.h"
+#include "object/object.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len);
 

@@ -1,6 +1,6 @@
 /* A frame of a call that is read can be written, and reads the same again. */
 #include "base/assert.h"
-#include "jetstream/object/object_wire.h"
+#include "object/object_wire.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len);
 

@@ -1,5 +1,5 @@
 /* A record of a multipart upload that is read can be written, and reads the same again. */
-#include "jetstream/object/upload/upload_record.h"
+#include "object/upload/upload_record.h"
 
 #include "base/assert.h"
 

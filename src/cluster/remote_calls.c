@@ -7,7 +7,7 @@
 #include "base/slice_list.h"
 #include "catalog/catalog.h"
 #include "jetstream/api/api.h"
-#include "jetstream/object/object_service.h"
+#include "object/object_service.h"
 
 enum {
     FRAME_CALL = FRAME_CALL_FIRST,

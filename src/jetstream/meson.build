@@ -1,6 +1,7 @@
-# Streams, consumers and their API. One library; each subfolder adds its files, lowest first.
+# The JetStream API, its extensions and its start. Each subfolder adds its files, lowest first. The
+# library also has those of stream/, catalog/ and object/, since two includes go upward
+# (tools/upward.txt).
 foreach subfolder : [
-  'object',
   'extension',
   'api',
   'start',

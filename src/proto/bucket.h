@@ -51,7 +51,7 @@ typedef struct ObjectMeta {
     uint64_t size, chunks;
     bool deleted, has_options, is_link;
     Slice link_bucket;
-    /* JSON values of any kind, or empty: jetstream/object/object_info.c reads them. */
+    /* JSON values of any kind, or empty: object/object_info.c reads them. */
     Slice name, description, headers, metadata, link_name, max_chunk_size, hw_s3;
 } ObjectMeta;
 

@@ -1,7 +1,7 @@
 /* The S3 port. */
 #include "base/log.h"
 #include "io/process.h"
-#include "jetstream/object/object_memory.h"
+#include "object/object_memory.h"
 #include "proto/url.h"
 #include "server/server_private.h"
 

@@ -6,11 +6,11 @@
 #include "cluster_object_history.h"
 #include "cluster_regions.h"
 #include "disk_sim.h"
-#include "jetstream/object/bucket/object_list.h"
-#include "jetstream/object/read/object_reader.h"
-#include "jetstream/object/upload/part_writer.h"
-#include "jetstream/object/write/object_change.h"
-#include "jetstream/object/write/object_writer.h"
+#include "object/bucket/object_list.h"
+#include "object/read/object_reader.h"
+#include "object/upload/part_writer.h"
+#include "object/write/object_change.h"
+#include "object/write/object_writer.h"
 
 enum {
     /* The value of an object is the number of its request, and its size modulo this. */

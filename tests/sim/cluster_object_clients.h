@@ -1,10 +1,10 @@
-/* Clients of one bucket, which use jetstream/object as the S3 port does. Each function begins a
+/* Clients of one bucket, which use object as the S3 port does. Each function begins a
  * request on server `via`, which is running, and returns at once. Wrong bytes and impossible errors
  * end the seed; all other answers go into the history of their key. */
 #pragma once
 
 #include "cluster_ledger.h"
-#include "jetstream/object/bucket/bucket_ops.h"
+#include "object/bucket/bucket_ops.h"
 
 #define OBJECTS_STREAM "OBJ_b"
 

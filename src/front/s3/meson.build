@@ -1,4 +1,4 @@
-# The S3 port: HTTP, XML and signatures. src/jetstream/object stores and reads.
+# The S3 port: HTTP, XML and signatures. src/object stores and reads.
 s3_sources = files(
   's3_admission.c',
   's3_connection.c',

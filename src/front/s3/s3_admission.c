@@ -3,9 +3,9 @@
 #include "front/s3/s3_connection_private.h"
 #include "front/s3/s3_service.h"
 #include "io/atomic_count.h"
-#include "jetstream/object/object_memory.h"
-#include "jetstream/object/write/chunk_writer.h"
 #include "journal/store_memory.h"
+#include "object/object_memory.h"
+#include "object/write/chunk_writer.h"
 #include "stream/write/usage.h"
 #include "tls/tls_codec.h"
 

@@ -15,7 +15,7 @@
 #include "front/s3/s3_target.h"
 #include "io/clock.h"
 #include "io/conn_progress.h"
-#include "jetstream/object/object_memory.h"
+#include "object/object_memory.h"
 #include "proto/json.h"
 #include "tls/tls_codec.h"
 

@@ -3,7 +3,7 @@
 
 #include "front/s3/s3_connection.h"
 #include "front/s3/s3_parser.h"
-#include "jetstream/object/object_memory.h"
+#include "object/object_memory.h"
 
 enum { S3_REQUEST_ID_LEN = 16 };
 

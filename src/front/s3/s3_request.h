@@ -6,7 +6,7 @@
 #pragma once
 
 #include "front/s3/s3_fault.h"
-#include "jetstream/object/object_call.h"
+#include "object/object_call.h"
 
 typedef enum S3Method { S3_GET, S3_HEAD, S3_PUT, S3_POST, S3_DELETE, S3_OPTIONS } S3Method;
 typedef enum S3Target { S3_SERVICE, S3_BUCKET, S3_OBJECT } S3Target;

@@ -2,8 +2,8 @@
 
 #include "base/assert.h"
 #include "io/clock.h"
-#include "jetstream/object/object_memory.h"
 #include "monitor/metrics_text.h"
+#include "object/object_memory.h"
 #include "proto/json_members.h"
 
 static const char *const STATUS_LABELS[S3_STATUS_CLASSES] = {"none", "1xx", "2xx",

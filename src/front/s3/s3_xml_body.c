@@ -2,7 +2,7 @@
 #include "front/s3/auth/s3_body.h"
 #include "front/s3/s3_connection_private.h"
 #include "front/s3/s3_xml.h"
-#include "jetstream/object/object_memory.h"
+#include "object/object_memory.h"
 
 /* The shortest element is "<a/>". A response may repeat the texts, escaped. */
 static size_t parsed_bytes_max(size_t len) {

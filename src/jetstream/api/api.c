@@ -19,7 +19,7 @@
 #include "jetstream/api/forward.h"
 #include "jetstream/api/shared_request.h"
 #include "jetstream/extension/txn_cluster.h"
-#include "jetstream/object/object_service.h"
+#include "object/object_service.h"
 #include "proto/json_members.h"
 #include "proto/subject.h"
 #include "stream/call/advisory.h"

@@ -4,7 +4,7 @@
 #include "catalog/listings.h"
 #include "jetstream/api/api_private.h"
 #include "jetstream/api/subjects_page.h"
-#include "jetstream/object/version/client_writes.h"
+#include "object/version/client_writes.h"
 #include "proto/headers.h"
 #include "stream/call/call.h"
 #include "stream/lifecycle/stream.h"

@@ -3,7 +3,7 @@
 #include "catalog/route/call_route.h"
 #include "catalog/route/stream_route.h"
 #include "jetstream/extension/hw_api.h"
-#include "jetstream/object/object_store.h"
+#include "object/object_store.h"
 #include "proto/bucket.h"
 #include "proto/headers.h"
 #include "stream/call/call.h"

@@ -1,5 +1,5 @@
-# Extensions (docs/reference/extensions.md): transactions, leases, refreshed
-# times to live, keys in pages, ranges of objects. May include catalog/ and what is below it.
+# Extensions (docs/reference/extensions.md): transactions, leases, refreshed times to live, keys in
+# pages, ranges of objects. May include src/object and what is below it.
 jetstream_sources += files(
   'api_keys.c',
   'api_object.c',

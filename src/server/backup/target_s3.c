@@ -8,7 +8,7 @@
 #include "front/s3/s3_xml.h"
 #include "io/clock.h"
 #include "io/thread.h"
-#include "jetstream/object/digests.h"
+#include "object/digests.h"
 #include "proto/base64.h"
 #include "proto/json.h"
 #include "server/backup/aws_settings.h"

@@ -1,6 +1,6 @@
 #include "server/command/object_check.h"
 
-#include "jetstream/object/digests.h"
+#include "object/digests.h"
 #include "proto/base64.h"
 #include "proto/bucket.h"
 #include "stream/write/object/version_guard.h"

@@ -1,7 +1,7 @@
 #include "server/command/restore_notes.h"
 
 #include "base/sort.h"
-#include "jetstream/object/version/expiry_pass.h"
+#include "object/version/expiry_pass.h"
 #include "proto/json_members.h"
 
 enum { NAMED_MAX = 100 }; /* JSON has the others */

@@ -4,7 +4,7 @@
 #include "base/limits.h"
 #include "base/utf8.h"
 #include "io/clock.h"
-#include "jetstream/object/bucket/declared_bucket.h"
+#include "object/bucket/declared_bucket.h"
 #include "proto/bucket.h"
 #include "proto/timefmt_period.h"
 #include "server/config/directive.h"

@@ -18,7 +18,7 @@ enum {
     RESET_CONSUMES_LEVEL = 6,  /* and the count of DELTA_RESET */
     OPERATIONS_LEVEL = 7,      /* tombstones, republish positions and positions of sources */
     REGIONS_LEVEL = 8,         /* local consumers, transactions, shared payloads and gateways */
-    OBJECTS_LEVEL = 9,         /* the calls of jetstream/object, and RECORD_TXN_PRIVATE */
+    OBJECTS_LEVEL = 9,         /* the calls of object, and RECORD_TXN_PRIVATE */
     RECOVERY_LEVEL = 10,       /* S3 writes outlast a leader */
     SHARED_NAME_LEVEL = 10,    /* the clusters of a super-cluster tell a hub one name */
     PLACEHOLDER_LEVEL = 10,    /* a takeover leaves the streams of missing servers offline */

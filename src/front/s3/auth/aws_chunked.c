@@ -3,7 +3,7 @@
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/mem.h"
-#include "jetstream/object/digests.h"
+#include "object/digests.h"
 
 typedef enum Stage { AT_LENGTH, IN_CHUNK, AFTER_CHUNK, IN_TRAILER } Stage;
 

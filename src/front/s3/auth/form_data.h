@@ -4,7 +4,7 @@
 #pragma once
 
 #include "front/s3/s3_fault.h"
-#include "jetstream/object/object.h"
+#include "object/object.h"
 
 enum {
     FORM_BYTES_BEFORE_FILE_MAX = 20 * 1024, /* more: MaxPostPreDataLengthExceededError */

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "front/s3/s3_fault.h"
-#include "jetstream/object/object.h"
+#include "object/object.h"
 
 /* The file's size must lie between these, both inclusive. */
 typedef struct FormSizes {

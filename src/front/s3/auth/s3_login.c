@@ -14,7 +14,7 @@
 #include "front/s3/s3_connection.h"
 #include "front/s3/s3_service.h"
 #include "io/clock.h"
-#include "jetstream/object/object_access.h"
+#include "object/object_access.h"
 #include "proto/json.h"
 #include "proto/nkey.h"
 #include "proto/url.h"

@@ -7,7 +7,7 @@
 #include "auth/secret.h"
 #include "base/ascii.h"
 #include "base/assert.h"
-#include "jetstream/object/digests.h"
+#include "object/digests.h"
 #include "proto/base64.h"
 
 static void hmac(const EVP_MD *hash, Slice key, Slice text, uint8_t *out) {

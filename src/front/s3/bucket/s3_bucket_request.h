@@ -2,7 +2,7 @@
 #pragma once
 
 #include "front/s3/s3_request.h"
-#include "jetstream/object/bucket/bucket_ops.h"
+#include "object/bucket/bucket_ops.h"
 
 /* A bucket that was created without a region has this one. */
 #define S3_USUAL_REGION LIT("us-east-1")

@@ -3,7 +3,7 @@
 #include "front/s3/auth/s3_login.h"
 #include "front/s3/bucket/cors_rules.h"
 #include "front/s3/s3_options.h"
-#include "jetstream/object/bucket/bucket_ops.h"
+#include "object/bucket/bucket_ops.h"
 
 /* Accounts with a bucket of one name that are asked for a request without a login. */
 enum { CORS_ACCOUNTS_MAX = 16 };

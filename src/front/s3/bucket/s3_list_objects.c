@@ -2,8 +2,8 @@
 
 #include "front/s3/bucket/s3_list_text.h"
 #include "front/s3/s3_xml.h"
-#include "jetstream/object/bucket/object_list.h"
-#include "jetstream/object/version/versions.h"
+#include "object/bucket/object_list.h"
+#include "object/version/versions.h"
 
 typedef enum ListForm { FORM_V1, FORM_V2, FORM_VERSIONS } ListForm;
 

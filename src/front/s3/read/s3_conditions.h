@@ -1,7 +1,7 @@
 /* Ranges and preconditions of reads, as S3 treats them (RFC 9110). No I/O. */
 #pragma once
 
-#include "jetstream/object/read/object_reader.h"
+#include "object/read/object_reader.h"
 
 /* The value of a Range header. False: S3 ignores it, as it is malformed or has several ranges.
  * "bytes=-0" gives a suffix without bytes. */

@@ -3,7 +3,7 @@
 #include "base/utf8.h"
 #include "front/s3/read/s3_read.h"
 #include "front/s3/s3_target.h"
-#include "jetstream/object/version/versions.h"
+#include "object/version/versions.h"
 #include "proto/url.h"
 
 static bool refuse(S3Request *request, Slice source, const char *why) {

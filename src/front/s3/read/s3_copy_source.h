@@ -3,7 +3,7 @@
 #pragma once
 
 #include "front/s3/s3_request.h"
-#include "jetstream/object/read/object_reader.h"
+#include "object/read/object_reader.h"
 
 typedef struct S3CopySource {
     ObjectAccess access; /* the request's, for the source's bucket */

@@ -1,7 +1,7 @@
 #include "front/s3/read/s3_versions.h"
 
 #include "front/s3/read/s3_read.h"
-#include "jetstream/object/version/versions.h"
+#include "object/version/versions.h"
 
 bool s3_read_version(S3Request *request, Slice text, uint64_t *out_id) {
     if (version_id_parse(text, out_id))

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "front/s3/s3_request.h"
-#include "jetstream/object/upload/multipart.h"
+#include "object/upload/multipart.h"
 
 /* The operations. */
 void s3_create_upload(S3Request *request);

@@ -4,7 +4,7 @@
 #include "front/s3/read/s3_read.h"
 #include "front/s3/s3_xml.h"
 #include "front/s3/upload/s3_upload.h"
-#include "jetstream/object/upload/part_writer.h"
+#include "object/upload/part_writer.h"
 #include "proto/base64.h"
 
 /* Lies in the request's arena. */

@@ -3,8 +3,8 @@
 #include "front/s3/write/s3_attributes.h"
 #include "front/s3/write/s3_tags.h"
 #include "front/s3/write/write_private.h"
-#include "jetstream/object/read/object_reader.h"
-#include "jetstream/object/write/object_change.h"
+#include "object/read/object_reader.h"
+#include "object/write/object_change.h"
 
 /* Lies in the request's arena. */
 typedef struct Change {

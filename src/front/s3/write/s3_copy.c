@@ -6,10 +6,10 @@
 #include "front/s3/write/s3_attributes.h"
 #include "front/s3/write/s3_put.h"
 #include "front/s3/write/write_private.h"
-#include "jetstream/object/read/object_reader.h"
-#include "jetstream/object/write/chunk_writer.h"
-#include "jetstream/object/write/object_change.h"
-#include "jetstream/object/write/object_writer.h"
+#include "object/read/object_reader.h"
+#include "object/write/chunk_writer.h"
+#include "object/write/object_change.h"
+#include "object/write/object_writer.h"
 #include "proto/base64.h"
 
 /* Lies in the request's arena. */

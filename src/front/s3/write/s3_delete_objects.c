@@ -4,8 +4,8 @@
 #include "front/s3/s3_xml.h"
 #include "front/s3/write/s3_attributes.h"
 #include "front/s3/write/write_private.h"
-#include "jetstream/object/version/versions.h"
-#include "jetstream/object/write/object_change.h"
+#include "object/version/versions.h"
+#include "object/write/object_change.h"
 
 enum {
     KEYS_MAX = 1000, /* more: MalformedXML */

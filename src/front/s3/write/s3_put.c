@@ -4,8 +4,8 @@
 #include "front/s3/read/s3_read.h"
 #include "front/s3/write/s3_attributes.h"
 #include "front/s3/write/write_private.h"
-#include "jetstream/object/write/chunk_writer.h"
-#include "jetstream/object/write/object_writer.h"
+#include "object/write/chunk_writer.h"
+#include "object/write/object_writer.h"
 
 /* Lies in the request's arena. */
 struct S3Put {

@@ -1,7 +1,7 @@
 /* S3's rules for tags, and their form in the x-amz-tagging header. No I/O. */
 #pragma once
 
-#include "jetstream/object/object.h"
+#include "object/object.h"
 
 enum {
     S3_OBJECT_TAGS_MAX = 10,

@@ -1,4 +1,4 @@
-/* ObjectState: what a module of jetstream/object keeps of one stream in memory, on the stream's
+/* ObjectState: what a module of object keeps of one stream in memory, on the stream's
  * home: pins, claims, the order of a listing. It is made on first use, on a follower too, and lives
  * as long as the stream. */
 #pragma once

@@ -1,0 +1,159 @@
+#include "object/object_fence.h"
+
+#include "base/hash.h"
+#include "base/mem.h"
+#include "stream/message/stream_wait.h"
+#include "stream/write/object/object_state.h"
+
+/* From the send to the deadline. It doubles whenever a leader has found it too short. */
+#define FENCE_NS ((uint64_t)4 * NS_PER_S)
+/* The allowance for drift would leave an older reading too little of FENCE_NS. */
+#define CLOCK_AGE_NS_MAX ((uint64_t)10 * NS_PER_S)
+#define ANY_LEADERSHIP   INT64_MIN
+
+enum {
+    DRIFT_SHARE = 8,
+    CLOCKS_MAX = 1 << 16, /* of one server; then all are forgotten */
+};
+
+/* ---- the sender ---- */
+
+typedef struct KnownClock {
+    LeaderClock clock;
+    uint64_t received_ns; /* by then the leader's clock had reached clock.now_ns */
+} KnownClock;
+
+static uint64_t key_of(const OpenCall *open) {
+    return hash_slice(open->request.text) + open->account;
+}
+
+void fence_note_clock(Map64 *clocks, const OpenCall *open, LeaderClock clock) {
+    KnownClock *known = map64_get(clocks, key_of(open));
+
+    if (!known && clocks->len == CLOCKS_MAX)
+        map64_done_with_values(clocks);
+    if (!known)
+        map64_put(clocks, key_of(open), known = mem_alloc(sizeof *known));
+    *known = (KnownClock){clock, clock_mono_ns()};
+}
+
+bool fence_is_pending(const OpenCall *open) {
+    return clock_mono_ns() < open->lost.deadline_ns;
+}
+
+void fence_prepare(const Map64 *clocks, OpenCall *open) {
+    const KnownClock *known = map64_get(clocks, key_of(open));
+    const uint64_t now_ns = clock_mono_ns();
+    Attempt *attempt = &open->attempt;
+
+    attempt->fence = (WriteFence){0};
+    if (!known || now_ns - known->received_ns > CLOCK_AGE_NS_MAX)
+        return;
+    if (fence_is_pending(open) &&
+        (open->lost.led_ns == known->clock.led_ns || open->lost.led_ns == ANY_LEADERSHIP))
+        return;
+    attempt->expires_ns = now_ns + (FENCE_NS << open->missed_deadlines);
+    const uint64_t span_ns = attempt->expires_ns - known->received_ns;
+    attempt->fence =
+        (WriteFence){known->clock.led_ns, known->clock.now_ns + span_ns - span_ns / DRIFT_SHARE};
+    attempt->receipts_end = known->clock.receipts_end;
+}
+
+void fence_note_lost(OpenCall *open) {
+    open->lost = (WriteFence){fence_is_pending(open) ? ANY_LEADERSHIP : open->attempt.fence.led_ns,
+                              open->attempt.expires_ns};
+}
+
+/* ---- the leader ---- */
+
+typedef struct FencedEntries {
+    ObjectState state;
+    List calls;      /* OpenCall, each with an entry in flight */
+    uint64_t due_ns; /* none has an earlier deadline */
+} FencedEntries;
+
+static void init(ObjectState *state) {
+    list_init(&CONTAINER_OF(state, FencedEntries, state)->calls);
+}
+
+static void stop(ObjectState *state) {
+    LIST_FOR_EACH(link, &CONTAINER_OF(state, FencedEntries, state)->calls) {
+        list_remove(link);
+    }
+}
+
+static const ObjectStateOps OPS = {.size = sizeof(FencedEntries), .init = init, .stop = stop};
+
+/* A caller on this server needs none, as it always learns how its attempt has ended. */
+static bool has_fence(const OpenCall *open) {
+    return open->asker && open_call_is_fenced(open);
+}
+
+bool fence_has_expired(const OpenCall *open, const Stream *stream) {
+    const WriteFence *fence = &open->attempt.fence;
+    return has_fence(open) &&
+           (fence->led_ns != stream->led_ns || clock_mono_ns() >= fence->deadline_ns);
+}
+
+static void note_deadline(FencedEntries *entries, const OpenCall *open) {
+    if (open->attempt.fence.deadline_ns < entries->due_ns)
+        entries->due_ns = open->attempt.fence.deadline_ns;
+}
+
+void fence_note_entry(OpenCall *open, Stream *stream) {
+    if (!has_fence(open))
+        return;
+    FencedEntries *entries = object_state_get(stream, &OPS);
+    list_push_back(&entries->calls, &open->link);
+    note_deadline(entries, open);
+}
+
+static bool has_overdue_entry(const Stream *stream) {
+    FencedEntries *entries = object_state_find(stream, &OPS);
+    const uint64_t now_ns = clock_mono_ns();
+
+    if (!entries || now_ns < entries->due_ns)
+        return false;
+    entries->due_ns = UINT64_MAX;
+    LIST_FOR_EACH(link, &entries->calls) {
+        note_deadline(entries, CONTAINER_OF(link, OpenCall, link));
+        if (now_ns >= entries->due_ns)
+            return true;
+    }
+    return false;
+}
+
+typedef struct Delay {
+    StateWait wait;
+    ApiCall *call;
+} Delay;
+
+static void on_settled(StateWait *wait, WaitEnd end) {
+    Delay *delay = CONTAINER_OF(wait, Delay, wait);
+    ApiCall *call = delay->call;
+    const bool leads = wait->stream->is_started;
+
+    mem_free(delay);
+    if (end == WAIT_READY && leads)
+        call->endpoint->run(call);
+    else
+        object_abandon(call);
+}
+
+/* An entry that becomes overdue after a call has arrived is concurrent with that call. */
+bool fence_delays(ApiCall *call, Stream *stream) {
+    Attempt *attempt = &((OpenCall *)call->cookie)->attempt;
+    const bool has_arrived = attempt->has_arrived;
+
+    attempt->has_arrived = true;
+    if (has_arrived || !stream->group.in_flight || !has_overdue_entry(stream))
+        return false;
+    Delay *delay = mem_alloc(sizeof *delay);
+    *delay =
+        (Delay){{.wanted = {.is_settling = true, .counts_held = true}, .done = on_settled}, call};
+    if (stream_wait_for_state(stream, &delay->wait, FENCE_NS) != OK) {
+        mem_free(delay);
+        object_abandon(call);
+    }
+    return true;
+}
