@@ -17,6 +17,7 @@ MAY_INCLUDE = {  # docs/internals/architecture.md has the same table with the re
     "catalog": ["base", "proto", "io", "store", "bus", "journal", "stream"],
     "object": ["base", "proto", "io", "store", "bus", "journal", "stream", "catalog"],
     "jetstream": ["base", "proto", "io", "store", "bus", "journal", "stream", "catalog", "object"],
+    "takeover": ["base", "proto", "io", "store", "bus", "journal", "stream", "catalog", "object", "jetstream"],
     "leafnode": ["base", "proto", "io", "tls", "compression", "store", "bus", "journal", "auth", "stream", "catalog", "object", "jetstream"],
     "cluster": ["base", "proto", "io", "tls", "compression", "store", "bus", "journal", "auth", "stream", "catalog", "object", "jetstream"],
     "monitor": ["base", "proto", "io", "tls", "store", "bus", "journal", "auth", "stream", "catalog", "object", "jetstream", "leafnode", "cluster"],
@@ -27,7 +28,7 @@ MAY_INCLUDE = {  # docs/internals/architecture.md has the same table with the re
     "front/websocket": ["base", "proto", "io", "tls"],
     "cli": ["base"],
     "admin": ["base", "cli", "proto", "io"],
-    "server": ["base", "cli", "proto", "io", "tls", "compression", "store", "bus", "journal", "auth", "stream", "catalog", "object", "jetstream", "leafnode", "cluster", "monitor", "front/client", "front/http", "front/mqtt", "front/s3", "front/websocket"],
+    "server": ["base", "cli", "proto", "io", "tls", "compression", "store", "bus", "journal", "auth", "stream", "catalog", "object", "jetstream", "takeover", "leafnode", "cluster", "monitor", "front/client", "front/http", "front/mqtt", "front/s3", "front/websocket"],
 }
 UPWARD = os.path.join(ROOT, "tools", "upward.txt")  # includes of a folder above, each with its reason; the list only shrinks
 PRIVATE = ("_private.h", "/stream_parts.h")  # only files of the same folder, and tests, include these

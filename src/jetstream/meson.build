@@ -5,7 +5,6 @@ foreach subfolder : [
   'extension',
   'api',
   'start',
-  'takeover',
 ]
   subdir(subfolder)
 endforeach

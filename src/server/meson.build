@@ -41,7 +41,7 @@ foreach name : ['aws_settings_test', 'liveness_test', 'restore_choice_test', 're
   test(name, executable(name, 'backup' / name + '.c', dependencies: [backup_dep, cmocka]), suite: 'unit')
 endforeach
 
-server_deps = [backup_dep, client_dep, leafnode_dep, cluster_dep, http_dep, mqtt_dep, s3_dep, websocket_dep, options_dep]
+server_deps = [takeover_dep, backup_dep, client_dep, leafnode_dep, cluster_dep, http_dep, mqtt_dep, s3_dep, websocket_dep, options_dep]
 
 # Parts of the server that stand alone.
 foreach path : ['resolver/account_book', 'log_sink', 'command/signal_command', 'store_dir']

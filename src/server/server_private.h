@@ -13,8 +13,6 @@
 #include "io/offload.h"
 #include "io/signals.h"
 #include "io/thread.h"
-#include "jetstream/takeover/cluster_takeover.h"
-#include "jetstream/takeover/takeover_dir.h"
 #include "journal/progress.h"
 #include "leafnode/leafnodes.h"
 #include "monitor/gather.h"
@@ -31,6 +29,8 @@
 #include "server/system/services.h"
 #include "server/system/varz.h"
 #include "server/wiring.h"
+#include "takeover/cluster_takeover.h"
+#include "takeover/takeover_dir.h"
 
 typedef VEC(Page *) PageList;
 typedef struct Reload Reload;

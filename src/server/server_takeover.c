@@ -1,12 +1,12 @@
 /* The store directory may hold what nats-server has stored: its streams become ours before the
  * first start of our own store there. */
 #include "base/log.h"
-#include "jetstream/takeover/cluster_takeover.h"
-#include "jetstream/takeover/inventory.h"
-#include "jetstream/takeover/takeover_dir.h"
 #include "server/server_private.h"
 #include "store/format/path.h"
 #include "store/tool/store_access.h"
+#include "takeover/cluster_takeover.h"
+#include "takeover/inventory.h"
+#include "takeover/takeover_dir.h"
 
 static void log_problems(const Takeover *takeover) {
     Buf problems = {0};

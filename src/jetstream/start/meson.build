@@ -1,5 +1,5 @@
 # Opens the store, recovers what is in it and gives each worker its part; closes all of it. May
-# include every folder but takeover/.
+# include api/ and what is below it.
 jetstream_sources += files(
   'jetstream.c',
 )

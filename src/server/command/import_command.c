@@ -7,7 +7,6 @@
 #include "base/mem.h"
 #include "cli/printable.h"
 #include "io/file_owner.h"
-#include "jetstream/takeover/takeover_dir.h"
 #include "proto/json_members.h"
 #include "server/command/check_command.h"
 #include "server/command/store_key.h"
@@ -16,6 +15,7 @@
 #include "store/format/path.h"
 #include "store/tool/store_access.h"
 #include "store/tool/store_path.h"
+#include "takeover/takeover_dir.h"
 
 typedef struct Import {
     const char *from, *to, *key_file;

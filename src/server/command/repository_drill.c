@@ -6,7 +6,6 @@
 #include "catalog/store_summary.h"
 #include "io/clock.h"
 #include "io/process.h"
-#include "jetstream/takeover/standalone.h"
 #include "proto/bucket.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
@@ -19,6 +18,7 @@
 #include "server/command/work_dir.h"
 #include "store/format/path.h"
 #include "stream/config/s3_metadata.h"
+#include "takeover/standalone.h"
 
 typedef struct Counts {
     uint64_t messages, bytes, objects, consumers, last_seq;

@@ -10,7 +10,6 @@
 #include "catalog/store_summary.h"
 #include "io/disk.h"
 #include "io/file_owner.h"
-#include "jetstream/takeover/takeover_dir.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
@@ -34,6 +33,7 @@
 #include "store/tool/store_access.h"
 #include "store/tool/store_path.h"
 #include "store/tool/store_scan.h"
+#include "takeover/takeover_dir.h"
 
 enum { WORDS_MAX = 257 }; /* the command, and a target for each server */
 

@@ -3,9 +3,9 @@
  * of the stream up to the time asked for. Blocks. */
 #pragma once
 
-#include "jetstream/takeover/standalone.h"
 #include "server/backup/target.h"
 #include "store/tool/backup.h"
+#include "takeover/standalone.h"
 
 typedef struct StreamCopy {
     char *dir, *server;
