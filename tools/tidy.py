@@ -28,7 +28,8 @@ MAY_INCLUDE = {  # docs/internals/architecture.md has the same table with the re
     "front/websocket": ["base", "proto", "io", "tls"],
     "cli": ["base"],
     "admin": ["base", "cli", "proto", "io"],
-    "server": ["base", "cli", "proto", "io", "tls", "compression", "store", "bus", "journal", "auth", "stream", "catalog", "object", "jetstream", "takeover", "leafnode", "cluster", "monitor", "front/client", "front/http", "front/mqtt", "front/s3", "front/websocket"],
+    "config": ["base", "proto", "io", "tls", "compression", "store", "bus", "auth", "stream", "object", "leafnode", "cluster", "front/client", "front/s3", "cli"],
+    "server": ["base", "cli", "proto", "io", "tls", "compression", "store", "bus", "journal", "auth", "stream", "catalog", "object", "jetstream", "takeover", "leafnode", "cluster", "monitor", "front/client", "front/http", "front/mqtt", "front/s3", "front/websocket", "config"],
 }
 UPWARD = os.path.join(ROOT, "tools", "upward.txt")  # includes of a folder above, each with its reason; the list only shrinks
 PRIVATE = ("_private.h", "/stream_parts.h")  # only files of the same folder, and tests, include these
@@ -62,7 +63,7 @@ def subfolders_of(layer):
     with open(os.path.join(ROOT, "src", layer, "meson.build"), encoding="utf-8") as file:
         text = file.read()
     match = re.search(r"^foreach subfolder : \[(.*?)\]", text, re.M | re.S)
-    return re.findall(r"'(\w+)'", match[1]) if match else re.findall(r"^subdir\('(\w+)'\)", text, re.M) if layer == "server" else []
+    return re.findall(r"'(\w+)'", match[1]) if match else []
 
 
 def subfolder_of(path):

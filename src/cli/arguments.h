@@ -2,7 +2,7 @@
  *
  * A flag has one or two dashes, and its value follows as the next argument or after "=". Flags and
  * words come in any order, and all that follows "--" is a word. The server's own flags follow
- * nats-server instead (server/config/command_line.h). */
+ * nats-server instead (config/command_line.h). */
 #pragma once
 
 #include "base/buf.h"

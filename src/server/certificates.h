@@ -5,9 +5,9 @@
 
 #include "base/buf.h"
 #include "catalog/health/own_check.h"
+#include "config/options.h"
 #include "io/timer.h"
 #include "io/worker.h"
-#include "server/config/options.h"
 #include "tls/tls_context.h"
 
 typedef struct Certificates {

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/buf.h"
-#include "server/config/options.h"
+#include "config/options.h"
 
 /* Before threads start. ERR_IO: text in out_error. */
 MUST_CHECK Status log_sink_open(const Options *options, Buf *out_error);

@@ -4,7 +4,6 @@
 # backup/: Backups into a repository in S3 or a folder, their schedule and retention, and restores from there.
 # command/: The commands other than serving.
 # init/: `holdwater init`, which writes the files of a new cluster.
-subdir('config')
 
 # http_client.c loads libcurl when it is needed, so only its header is used here.
 curl_header = dependency('libcurl', version: '>=7.87').partial_dependency(compile_args: true)
@@ -44,7 +43,7 @@ endforeach
 server_deps = [takeover_dep, backup_dep, client_dep, leafnode_dep, cluster_dep, http_dep, mqtt_dep, s3_dep, websocket_dep, options_dep]
 
 # Parts of the server that stand alone.
-foreach path : ['resolver/account_book', 'log_sink', 'command/signal_command', 'store_dir']
+foreach path : ['resolver/account_book', 'log_sink', 'command/signal_command']
   name = fs.name(path)
   test(
     name + '_test',
@@ -85,7 +84,6 @@ server_sources = files(
   'server_tls.c',
   'server_urls.c',
   'server_websocket.c',
-  'store_dir.c',
   'store_needs.c',
   'wiring.c',
   'backup/backup_status.c',

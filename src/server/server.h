@@ -1,8 +1,8 @@
 /* Server: everything, from options to the last line of the log. One per process. */
 #pragma once
 
-#include "server/config/command_line.h"
-#include "server/config/options.h"
+#include "config/command_line.h"
+#include "config/options.h"
 
 enum { SERVER_RESTARTS = -1 };
 

@@ -2,8 +2,8 @@
  * account pushes one. */
 #include "base/log.h"
 #include "base/mem.h"
+#include "config/store_dir.h"
 #include "server/server_private.h"
-#include "server/store_dir.h"
 
 /* A client waits for an account, on its way to the main worker and back. */
 typedef struct AskMail {

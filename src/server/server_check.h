@@ -1,7 +1,7 @@
 /* The checks of a start that need no port, no store and no network. */
 #pragma once
 
-#include "server/config/options.h"
+#include "config/options.h"
 
 /* A start begins with it. */
 MUST_CHECK Status server_check_start(const Options *options, Buf *out_error);

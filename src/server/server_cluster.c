@@ -3,8 +3,8 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "config/version.h"
 #include "journal/raft/consensus.h"
-#include "server/config/version.h"
 #include "server/server_check.h"
 #include "server/server_duplicate.h"
 #include "server/server_private.h"

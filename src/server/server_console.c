@@ -1,7 +1,7 @@
 /* Decides what the console may do, and makes clients of its WebSockets. */
+#include "config/advertise.h"
+#include "config/version.h"
 #include "front/websocket/websocket_codec.h"
-#include "server/config/advertise.h"
-#include "server/config/version.h"
 #include "server/server_private.h"
 
 static bool wants_certificates(const TlsOptions *tls) {

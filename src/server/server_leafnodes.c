@@ -3,7 +3,7 @@
 
 #include "base/log.h"
 #include "cluster/connection_counts.h"
-#include "server/config/version.h"
+#include "config/version.h"
 #include "server/server_private.h"
 
 static uint64_t next_id(void *cookie) {

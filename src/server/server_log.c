@@ -2,9 +2,9 @@
 #include <openssl/evp.h>
 
 #include "base/log.h"
+#include "config/version.h"
 #include "io/clock.h"
 #include "proto/timefmt.h"
-#include "server/config/version.h"
 #include "server/server_private.h"
 
 static void log_labels(const Options *options) {

@@ -2,12 +2,12 @@
 
 #include "base/log.h"
 #include "catalog/health/server_summary.h"
+#include "config/public_host.h"
+#include "config/version.h"
 #include "front/client/accstatz.h"
 #include "front/client/connz.h"
 #include "io/clock.h"
 #include "proto/url.h"
-#include "server/config/public_host.h"
-#include "server/config/version.h"
 #include "server/server_private.h"
 #include "server/system/accountz.h"
 

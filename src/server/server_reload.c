@@ -1,9 +1,9 @@
 /* A reload: reads the configuration anew and applies what may change while the server runs. */
 #include "base/log.h"
 #include "base/mem.h"
+#include "config/moved_listeners.h"
 #include "io/clock.h"
 #include "io/process.h"
-#include "server/config/moved_listeners.h"
 #include "server/log_sink.h"
 #include "server/server_private.h"
 

@@ -1,9 +1,9 @@
 /* Where clients reach this server and the others of its cluster: "host:port". */
 #include "base/log.h"
 #include "base/slice_list.h"
+#include "config/advertise.h"
 #include "io/addresses.h"
 #include "proto/url.h"
-#include "server/config/advertise.h"
 #include "server/server_private.h"
 #include "tls/tls_verify.h"
 

@@ -2,12 +2,12 @@
 
 #include "base/mem.h"
 #include "catalog/plan/leader_balance.h"
+#include "config/advertise.h"
+#include "config/feature_flags.h"
+#include "config/version.h"
 #include "front/client/key/key_login.h"
 #include "io/clock.h"
 #include "proto/subject.h"
-#include "server/config/advertise.h"
-#include "server/config/feature_flags.h"
-#include "server/config/version.h"
 
 static uint64_t limit_of(int64_t value) {
     return value > 0 ? (uint64_t)value : 0;

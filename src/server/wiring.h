@@ -4,9 +4,9 @@
 #include "auth/callout.h"
 #include "base/arena.h"
 #include "cluster/cluster.h"
+#include "config/options.h"
 #include "front/client/client_options.h"
 #include "jetstream/start/jetstream.h"
-#include "server/config/options.h"
 
 /* What the server is, besides its options. */
 typedef struct ServerFacts {

@@ -39,7 +39,7 @@ SECTIONS = {
 
 def options():
     """For each row of the server's tables: its spellings, and the sections that may have it."""
-    for path in sorted(ROOT.glob("src/server/config/**/options_*.c")):
+    for path in sorted(ROOT.glob("src/config/**/options_*.c")):
         file = path.stem.removeprefix("options_")
         for table, body in TABLE.findall(path.read_text("utf-8")):
             rows = ROW.findall(body)

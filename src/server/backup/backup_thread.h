@@ -2,10 +2,10 @@
  * neither logs nor sends mail. So the server can leave it behind if it hangs on a dead mount. */
 #pragma once
 
+#include "config/options.h"
 #include "io/disk_share.h"
 #include "server/backup/backup_job.h"
 #include "server/backup/backup_status.h"
-#include "server/config/options.h"
 
 typedef struct BackupThread BackupThread;
 

@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "config/s3_address.h"
 #include "front/s3/auth/signing.h"
 #include "front/s3/s3_own_backup.h"
 #include "front/s3/s3_xml.h"
@@ -14,7 +15,6 @@
 #include "server/backup/aws_settings.h"
 #include "server/backup/s3_listing.h"
 #include "server/backup/target_private.h"
-#include "server/config/s3_address.h"
 #include "server/http_client.h"
 
 enum {

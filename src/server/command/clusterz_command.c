@@ -6,10 +6,10 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "config/command_line.h"
 #include "io/clock.h"
 #include "proto/json.h"
 #include "server/command/monitor_port.h"
-#include "server/config/command_line.h"
 #include "server/http_client.h"
 #include "tls/tls_codec.h"
 #include "tls/tls_names.h"

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "server/config/command_line.h"
+#include "config/command_line.h"
 
 static void write_flags(Buf *out, const Command *form) {
     const CommandFlag *flag;

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "config/command_line.h"
+#include "config/options.h"
 #include "io/process.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
@@ -14,8 +16,6 @@
 #include "server/command/store_key.h"
 #include "server/command/stream_search.h"
 #include "server/command/work_dir.h"
-#include "server/config/command_line.h"
-#include "server/config/options.h"
 #include "store/format/path.h"
 
 typedef struct Export {

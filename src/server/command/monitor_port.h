@@ -1,7 +1,7 @@
 /* The monitoring port of a server on this host, as its options describe it. */
 #pragma once
 
-#include "server/config/options.h"
+#include "config/options.h"
 
 /* With the base path. ERR_NOT_FOUND: it has no fixed port. */
 MUST_CHECK Status monitor_port_write_url(const Options *options, Buf *out_url, Buf *out_error);

@@ -2,11 +2,11 @@
 
 #include <stdio.h>
 
+#include "config/options.h"
+#include "config/s3_address.h"
 #include "io/file_owner.h"
 #include "io/path_check.h"
 #include "server/command/store_key.h"
-#include "server/config/options.h"
-#include "server/config/s3_address.h"
 #include "server/init/common_conf.h"
 #include "server/init/next_steps.h"
 #include "server/init/templates.h"

@@ -5,8 +5,8 @@
  *     "resp_expires", "resp": <the response as an S2 stream, base64>}, ...} */
 #pragma once
 
+#include "config/options.h"
 #include "io/offload.h"
-#include "server/config/options.h"
 #include "tls/tls_ocsp.h"
 
 typedef struct OcspCache OcspCache;

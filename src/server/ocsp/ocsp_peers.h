@@ -3,8 +3,8 @@
  * own, once for all connections that wait for the same certificate. */
 #pragma once
 
+#include "config/options.h"
 #include "io/worker.h"
-#include "server/config/options.h"
 
 typedef struct OcspPeers OcspPeers;
 

@@ -3,9 +3,9 @@
  * responders. */
 #pragma once
 
+#include "config/options.h"
 #include "io/offload.h"
 #include "io/worker.h"
-#include "server/config/options.h"
 
 typedef struct Staples Staples;
 

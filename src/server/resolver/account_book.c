@@ -7,8 +7,8 @@
 #include "base/mem.h"
 #include "base/sort.h"
 #include "base/vec.h"
+#include "config/import_grants.h"
 #include "io/clock.h"
-#include "server/config/import_grants.h"
 
 /* The bus numbers accounts in 16 bits, and those of the configuration take numbers too. */
 enum { ENTRIES_MAX = 65000 };

@@ -3,7 +3,7 @@
  * On the main thread. */
 #pragma once
 
-#include "server/config/options.h"
+#include "config/options.h"
 
 typedef struct AccountBook AccountBook;
 

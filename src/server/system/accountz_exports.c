@@ -1,10 +1,10 @@
 #include "server/system/accountz_exports.h"
 
+#include "config/import_grants.h"
 #include "io/clock.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
-#include "server/config/import_grants.h"
 
 /* The comma before all but the first of an array or object. */
 static void separate(Buf *out) {

@@ -1,7 +1,7 @@
 /* The exports and imports of an account in /accountz. */
 #pragma once
 
-#include "server/config/options.h"
+#include "config/options.h"
 
 /* Appends the members "exports" and "imports", where there are any. system: the name of the system
  * account; empty = there is none. */

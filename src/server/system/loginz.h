@@ -3,8 +3,8 @@
 #pragma once
 
 #include "catalog/health/own_check.h"
+#include "config/options.h"
 #include "monitor/page.h"
-#include "server/config/options.h"
 
 LoginSums loginz_sums(const Options *options);
 

@@ -1,7 +1,7 @@
 #include "server/system/system_backlog.h"
 
 #include "base/log.h"
-#include "server/config/options.h"
+#include "config/options.h"
 #include "server/system/system_publish.h"
 
 enum {

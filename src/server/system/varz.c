@@ -3,6 +3,7 @@
 #include "auth/access_key.h"
 #include "catalog/meta/meta_view.h"
 #include "cluster/cluster.h"
+#include "config/public_host.h"
 #include "front/client/clients.h"
 #include "io/clock.h"
 #include "io/process.h"
@@ -12,7 +13,6 @@
 #include "monitor/gather.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
-#include "server/config/public_host.h"
 #include "server/system/server_stats.h"
 #include "server/system/varz_settings.h"
 

@@ -5,13 +5,13 @@
 
 #include "bus/bus.h"
 #include "cluster/cluster.h"
+#include "config/options.h"
 #include "front/client/client_options.h"
 #include "front/client/clients.h"
 #include "front/s3/s3_port.h"
 #include "leafnode/leafnodes.h"
 #include "monitor/metrics.h"
 #include "server/backup/backup_status.h"
-#include "server/config/options.h"
 #include "server/ocsp/ocsp_peers.h"
 #include "server/resolver/account_directory.h"
 

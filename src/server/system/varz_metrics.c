@@ -1,11 +1,11 @@
 /* The stats of /varz and /accstatz on /metrics: gnatsd_varz_*, gnatsd_accstatz_*. */
 #include "base/vec.h"
+#include "config/version.h"
 #include "io/clock.h"
 #include "io/process.h"
 #include "io/thread.h"
 #include "monitor/metrics_text.h"
 #include "server/certificates.h"
-#include "server/config/version.h"
 #include "server/system/server_stats.h"
 #include "server/system/varz.h"
 

@@ -1,11 +1,11 @@
 #include "server/system/varz_settings.h"
 
+#include "config/feature_flags.h"
+#include "config/version.h"
 #include "io/clock.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
 #include "proto/url.h"
-#include "server/config/feature_flags.h"
-#include "server/config/version.h"
 
 static void add_url(Buf *out, size_t position, Slice host, unsigned port) {
     buf_append(out, position ? LIT(",\"") : LIT("\""));
