@@ -5,9 +5,6 @@
 # command/: The commands other than serving.
 # init/: `holdwater init`, which writes the files of a new cluster.
 
-# http_client.c loads libcurl when it is needed, so only its header is used here.
-curl_header = dependency('libcurl', version: '>=7.87').partial_dependency(compile_args: true)
-
 backup_lib = static_library(
   'backup',
   'backup/aws_settings.c',
@@ -32,10 +29,9 @@ backup_lib = static_library(
   'backup/transfers.c',
   'backup/upload.c',
   'backup/verify.c',
-  'http_client.c',
-  dependencies: [s3_dep, options_dep, curl_header],
+  dependencies: [s3_dep, options_dep, http_client_dep],
 )
-backup_dep = declare_dependency(link_with: backup_lib, dependencies: [s3_dep, options_dep])
+backup_dep = declare_dependency(link_with: backup_lib, dependencies: [s3_dep, options_dep, http_client_dep])
 foreach name : ['aws_settings_test', 'liveness_test', 'restore_choice_test', 'retention_test']
   test(name, executable(name, 'backup' / name + '.c', dependencies: [backup_dep, cmocka]), suite: 'unit')
 endforeach

@@ -6,11 +6,11 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "catalog/health/settled_check.h"
+#include "http_client/http_client.h"
 #include "io/dial.h"
 #include "io/memory_share.h"
 #include "io/process.h"
 #include "io/service_manager.h"
-#include "server/http_client.h"
 #include "server/log_sink.h"
 #include "server/server_private.h"
 

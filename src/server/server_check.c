@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/log.h"
-#include "server/http_client.h"
+#include "http_client/http_client.h"
 #include "server/ocsp/staples.h"
 #include "server/resolver/account_load.h"
 #include "server/wiring.h"

@@ -7,6 +7,7 @@
 #include "front/s3/auth/signing.h"
 #include "front/s3/s3_own_backup.h"
 #include "front/s3/s3_xml.h"
+#include "http_client/http_client.h"
 #include "io/clock.h"
 #include "io/thread.h"
 #include "object/digests.h"
@@ -15,7 +16,6 @@
 #include "server/backup/aws_settings.h"
 #include "server/backup/s3_listing.h"
 #include "server/backup/target_private.h"
-#include "server/http_client.h"
 
 enum {
     ATTEMPTS_MAX = 5,

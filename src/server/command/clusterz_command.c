@@ -7,10 +7,10 @@
 
 #include "base/mem.h"
 #include "config/command_line.h"
+#include "http_client/http_client.h"
 #include "io/clock.h"
 #include "proto/json.h"
 #include "server/command/monitor_port.h"
-#include "server/http_client.h"
 #include "tls/tls_codec.h"
 #include "tls/tls_names.h"
 

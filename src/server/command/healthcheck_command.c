@@ -6,9 +6,9 @@
 
 #include "config/command_line.h"
 #include "config/options.h"
+#include "http_client/http_client.h"
 #include "io/clock.h"
 #include "server/command/monitor_port.h"
-#include "server/http_client.h"
 
 enum { WAIT_S = 8, ANSWER_BYTES_MAX = 1024 * 1024, ARGUMENT_BYTES_MAX = 128 * 1024 };
 

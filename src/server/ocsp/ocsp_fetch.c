@@ -2,9 +2,9 @@
 
 #include <openssl/x509v3.h>
 
+#include "http_client/http_client.h"
 #include "io/clock.h"
 #include "proto/base64.h"
-#include "server/http_client.h"
 
 enum { DER_SEQUENCE = 0x30, TIMEOUT_S_MAX = 24 * 3600 };
 

@@ -5,8 +5,8 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "http_client/http_client.h"
 #include "io/thread.h"
-#include "server/http_client.h"
 #include "server/resolver/account_folder.h"
 
 typedef struct Loading {

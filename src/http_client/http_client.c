@@ -1,4 +1,4 @@
-#include "server/http_client.h"
+#include "http_client/http_client.h"
 
 #include <dlfcn.h>
 
