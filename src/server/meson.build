@@ -94,6 +94,7 @@ server_sources = files(
   'command/import_command.c',
   'command/monitor_port.c',
   'command/object_check.c',
+  'command/offline_options.c',
   'command/operator_config.c',
   'command/repository_command.c',
   'command/repository_drill.c',

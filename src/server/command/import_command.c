@@ -6,10 +6,10 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "cli/printable.h"
-#include "config/version.h"
 #include "io/file_owner.h"
 #include "proto/json_members.h"
 #include "server/command/check_command.h"
+#include "server/command/offline_options.h"
 #include "server/command/store_key.h"
 #include "server/command/store_report.h"
 #include "store/format/path.h"
@@ -223,24 +223,12 @@ static int take_over(Takeover *takeover, Import *import, const char *to) {
     return code;
 }
 
-JetStreamOptions import_command_options(CipherKind cipher, Slice key) {
-    return (JetStreamOptions){
-        .is_enabled = true,
-        .journal = {.log = {.cipher = {.kind = cipher, .key = key}, .is_read_ahead = true},
-                    .is_cleaned = true},
-        .is_deduplicated = true,
-        .server_name = LIT("import"),
-        .server_id = LIT("import"),
-        .version = LIT(VERSION_PROTOCOL),
-    };
-}
-
 static int run(Import *import, Slice key) {
     Takeover takeover;
     Buf scratch = {0};
     char *from = store_of(import->from, false),
          *to = import->to ? target_of(import->to) : store_of(import->from, false);
-    const JetStreamOptions options = import_command_options(CIPHER_CHACHA, key);
+    const JetStreamOptions options = offline_options(CIPHER_CHACHA, key);
     int code;
     Status status = takeover_begin(&takeover, from);
     takeover.options = &options;

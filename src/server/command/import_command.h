@@ -7,9 +7,5 @@
 #pragma once
 
 #include "cli/arguments.h"
-#include "stream/config/jetstream_options.h"
 
 int import_command_run(const Arguments *arguments);
-/* A command makes a store with a JetStream that has these options. They borrow key, which may be
- * empty. */
-JetStreamOptions import_command_options(CipherKind cipher, Slice key);

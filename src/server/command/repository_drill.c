@@ -12,8 +12,8 @@
 #include "server/backup/download.h"
 #include "server/backup/membership.h"
 #include "server/command/check_command.h"
-#include "server/command/import_command.h"
 #include "server/command/object_check.h"
+#include "server/command/offline_options.h"
 #include "server/command/repository_private.h"
 #include "server/command/work_dir.h"
 #include "store/format/path.h"
@@ -121,7 +121,7 @@ static Status read_store(Drill *drill, const char *dir) {
     int code = STORE_WHOLE;
     Status status = store_summary_read(dir, key, NULL, &summary);
     JetStreamOptions options =
-        import_command_options(summary.cipher, summary.cipher == CIPHER_NONE ? (Slice){0} : key);
+        offline_options(summary.cipher, summary.cipher == CIPHER_NONE ? (Slice){0} : key);
     options.journal.log.dir = dir;
     store_summary_done(&summary);
     if (status == OK)

@@ -19,7 +19,7 @@
 #include "server/backup/manifest.h"
 #include "server/backup/plain_backup.h"
 #include "server/command/check_command.h"
-#include "server/command/import_command.h"
+#include "server/command/offline_options.h"
 #include "server/command/operator_config.h"
 #include "server/command/repository_command.h"
 #include "server/command/restore_notes.h"
@@ -135,8 +135,8 @@ static void write_standalone(const Words *words, const Takeover *takeover, Buf *
 static Status make_standalone(const Words *words, const char *dir, bool *is_damaged, Buf *out) {
     StoreSummary summary;
     Status status = store_summary_read(dir, words->key, NULL, &summary);
-    JetStreamOptions options = import_command_options(
-        summary.cipher, summary.cipher == CIPHER_NONE ? (Slice){0} : words->key);
+    JetStreamOptions options =
+        offline_options(summary.cipher, summary.cipher == CIPHER_NONE ? (Slice){0} : words->key);
     Takeover takeover = {.options = &options};
     options.journal.log.dir = dir;
     log_set_level(LOG_FATAL); /* a copy's replicas call themselves damaged */

@@ -10,7 +10,7 @@
 #include "proto/timefmt.h"
 #include "server/backup/download.h"
 #include "server/command/check_command.h"
-#include "server/command/import_command.h"
+#include "server/command/offline_options.h"
 #include "server/command/repository_command.h"
 #include "store/format/path.h"
 #include "store/tool/store_path.h"
@@ -129,7 +129,7 @@ static void open_copy(StreamSearch *search, StreamCopy *copy) {
     StoreSummary summary;
     Status status = store_summary_read(copy->dir, key, NULL, &summary);
     JetStreamOptions options =
-        import_command_options(summary.cipher, summary.cipher == CIPHER_NONE ? (Slice){0} : key);
+        offline_options(summary.cipher, summary.cipher == CIPHER_NONE ? (Slice){0} : key);
 
     options.journal.log.dir = copy->dir;
     if (status == OK)

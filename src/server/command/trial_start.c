@@ -7,7 +7,7 @@
 #include "io/child.h"
 #include "io/disk_dry_run.h"
 #include "jetstream/start/jetstream.h"
-#include "server/command/import_command.h"
+#include "server/command/offline_options.h"
 #include "store/tool/store_scan.h"
 #include "stream/message/stream_read.h"
 
@@ -72,8 +72,7 @@ Status trial_start(const char *dir, Slice key) {
     if (status != OK)
         return status;
     const CipherKind cipher = scan.super.key.kind;
-    JetStreamOptions options =
-        import_command_options(cipher, cipher == CIPHER_NONE ? (Slice){0} : key);
+    JetStreamOptions options = offline_options(cipher, cipher == CIPHER_NONE ? (Slice){0} : key);
     options.journal.log.dir = scan.dir;
     options.max_memory = options.max_file = -1;
     options.is_stepped = true; /* no thread writes the log */
