@@ -30,7 +30,8 @@ MAY_INCLUDE = {  # docs/internals/architecture.md has the same table with the re
     "cli": ["base"],
     "admin": ["base", "cli", "proto", "io"],
     "config": ["base", "proto", "io", "tls", "compression", "store", "bus", "auth", "stream", "object", "leafnode", "cluster", "front/client", "front/s3", "cli"],
-    "server": ["base", "cli", "proto", "io", "tls", "http_client", "compression", "store", "bus", "journal", "auth", "stream", "catalog", "object", "jetstream", "takeover", "leafnode", "cluster", "monitor", "front/client", "front/http", "front/mqtt", "front/s3", "front/websocket", "config"],
+    "check": ["base", "proto", "io", "store", "stream", "catalog", "jetstream", "cli", "config"],
+    "server": ["base", "cli", "proto", "io", "tls", "http_client", "compression", "store", "bus", "journal", "auth", "stream", "catalog", "object", "jetstream", "takeover", "leafnode", "cluster", "monitor", "front/client", "front/http", "front/mqtt", "front/s3", "front/websocket", "config", "check"],
 }
 UPWARD = os.path.join(ROOT, "tools", "upward.txt")  # includes of a folder above, each with its reason; the list only shrinks
 PRIVATE = ("_private.h", "/stream_parts.h")  # only files of the same folder, and tests, include these

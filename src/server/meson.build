@@ -29,9 +29,9 @@ backup_lib = static_library(
   'backup/transfers.c',
   'backup/upload.c',
   'backup/verify.c',
-  dependencies: [s3_dep, options_dep, http_client_dep],
+  dependencies: [s3_dep, options_dep, http_client_dep, check_dep],
 )
-backup_dep = declare_dependency(link_with: backup_lib, dependencies: [s3_dep, options_dep, http_client_dep])
+backup_dep = declare_dependency(link_with: backup_lib, dependencies: [s3_dep, options_dep, http_client_dep, check_dep])
 foreach name : ['aws_settings_test', 'liveness_test', 'restore_choice_test', 'retention_test']
   test(name, executable(name, 'backup' / name + '.c', dependencies: [backup_dep, cmocka]), suite: 'unit')
 endforeach
@@ -80,12 +80,10 @@ server_sources = files(
   'server_tls.c',
   'server_urls.c',
   'server_websocket.c',
-  'store_needs.c',
   'wiring.c',
   'backup/backup_status.c',
   'backup/backup_thread.c',
   'backup/plain_backup.c',
-  'command/check_command.c',
   'command/client_command.c',
   'command/clusterz_command.c',
   'command/complete_command.c',
@@ -94,7 +92,6 @@ server_sources = files(
   'command/import_command.c',
   'command/monitor_port.c',
   'command/object_check.c',
-  'command/offline_options.c',
   'command/operator_config.c',
   'command/repository_command.c',
   'command/repository_drill.c',
@@ -105,9 +102,7 @@ server_sources = files(
   'command/signal_command.c',
   'command/store_command.c',
   'command/store_key.c',
-  'command/store_report.c',
   'command/stream_search.c',
-  'command/trial_start.c',
   'command/work_dir.c',
   'init/arguments.c',
   'init/authority.c',

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "check/check_command.h"
 #include "io/clock.h"
 #include "io/disk.h"
 #include "io/disk_share.h"
@@ -14,7 +15,6 @@
 #include "server/backup/earlier_data.h"
 #include "server/backup/plain_backup.h"
 #include "server/backup/repository.h"
-#include "server/command/check_command.h"
 #include "store/format/cipher_copy.h"
 #include "store/tool/shared_space.h"
 

@@ -1,10 +1,10 @@
 #include "server/backup/plain_backup.h"
 
 #include "catalog/store_summary.h"
+#include "check/check_command.h"
+#include "check/store_report.h"
 #include "proto/json_members.h"
 #include "server/backup/backup_room.h"
-#include "server/command/check_command.h"
-#include "server/command/store_report.h"
 #include "store/tool/backup.h"
 #include "store/tool/store_access.h"
 

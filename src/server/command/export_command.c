@@ -4,13 +4,13 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "check/check_command.h"
 #include "config/command_line.h"
 #include "config/options.h"
 #include "io/process.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
 #include "server/backup/manifest.h"
-#include "server/command/check_command.h"
 #include "server/command/operator_config.h"
 #include "server/command/repository_command.h"
 #include "server/command/store_key.h"

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <inttypes.h>
 
+#include "check/check_command.h"
 #include "io/clock.h"
 #include "io/disk.h"
 #include "io/path_check.h"
@@ -13,7 +14,6 @@
 #include "proto/url.h"
 #include "server/backup/download.h"
 #include "server/backup/membership.h"
-#include "server/command/check_command.h"
 #include "server/command/repository_private.h"
 #include "server/command/restore_plan.h"
 #include "store/format/path.h"

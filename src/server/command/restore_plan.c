@@ -3,10 +3,10 @@
 #include <ctype.h>
 
 #include "catalog/store_summary.h"
+#include "check/check_command.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
-#include "server/command/check_command.h"
 #include "store/tool/backup.h"
 
 /* After so many steps back over gaps the search gives up. */

@@ -4,13 +4,13 @@
 #include <stdio.h>
 
 #include "catalog/store_summary.h"
+#include "check/check_command.h"
+#include "check/offline_options.h"
 #include "io/clock.h"
 #include "io/disk.h"
 #include "io/path_check.h"
 #include "proto/timefmt.h"
 #include "server/backup/download.h"
-#include "server/command/check_command.h"
-#include "server/command/offline_options.h"
 #include "server/command/repository_command.h"
 #include "store/format/path.h"
 #include "store/tool/store_path.h"

@@ -1,4 +1,4 @@
-#include "server/store_needs.h"
+#include "check/store_needs.h"
 
 #include "base/bytes.h"
 #include "base/map.h"

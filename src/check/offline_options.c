@@ -1,4 +1,4 @@
-#include "server/command/offline_options.h"
+#include "check/offline_options.h"
 
 #include "config/version.h"
 

@@ -1,4 +1,4 @@
-#include "server/command/check_command.h"
+#include "check/check_command.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -7,10 +7,10 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "catalog/store_summary.h"
+#include "check/store_needs.h"
+#include "check/trial_start.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
-#include "server/command/trial_start.h"
-#include "server/store_needs.h"
 #include "stream/write/roster.h"
 
 /* --- names of streams --- */

@@ -1,11 +1,11 @@
-#include "server/command/store_report.h"
+#include "check/store_report.h"
 
 #include <errno.h>
 
+#include "check/check_command.h"
 #include "cli/printable.h"
 #include "io/path_check.h"
 #include "proto/json_members.h"
-#include "server/command/check_command.h"
 
 void store_report_print(FILE *to, bool is_json, Buf *report) {
     if (is_json)

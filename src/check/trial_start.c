@@ -1,13 +1,13 @@
-#include "server/command/trial_start.h"
+#include "check/trial_start.h"
 
 #include <stdio.h>
 
 #include "base/buf.h"
 #include "base/log.h"
+#include "check/offline_options.h"
 #include "io/child.h"
 #include "io/disk_dry_run.h"
 #include "jetstream/start/jetstream.h"
-#include "server/command/offline_options.h"
 #include "store/tool/store_scan.h"
 #include "stream/message/stream_read.h"
 
