@@ -2,8 +2,8 @@
  * was, and no path leads out of its folder. */
 #include <assert.h>
 
-#include "server/backup/manifest.h"
-#include "server/backup/s3_listing.h"
+#include "backup/manifest.h"
+#include "backup/s3_listing.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,40 +1,8 @@
 # resolver/: Finds, stores and serves the JWTs of accounts.
 # system/: The system account: its events and services, /varz and /accountz.
 # ocsp/: OCSP: staples, and the certificates of peers.
-# backup/: Backups into a repository in S3 or a folder, their schedule and retention, and restores from there.
 # command/: The commands other than serving.
 # init/: `holdwater init`, which writes the files of a new cluster.
-
-backup_lib = static_library(
-  'backup',
-  'backup/aws_settings.c',
-  'backup/backup_job.c',
-  'backup/backup_key.c',
-  'backup/backup_room.c',
-  'backup/download.c',
-  'backup/earlier_data.c',
-  'backup/fetch.c',
-  'backup/histories.c',
-  'backup/liveness.c',
-  'backup/manifest.c',
-  'backup/membership.c',
-  'backup/repository.c',
-  'backup/repository_index.c',
-  'backup/restore_choice.c',
-  'backup/retention.c',
-  'backup/s3_listing.c',
-  'backup/target.c',
-  'backup/target_folder.c',
-  'backup/target_s3.c',
-  'backup/transfers.c',
-  'backup/upload.c',
-  'backup/verify.c',
-  dependencies: [s3_dep, options_dep, http_client_dep, check_dep],
-)
-backup_dep = declare_dependency(link_with: backup_lib, dependencies: [s3_dep, options_dep, http_client_dep, check_dep])
-foreach name : ['aws_settings_test', 'liveness_test', 'restore_choice_test', 'retention_test']
-  test(name, executable(name, 'backup' / name + '.c', dependencies: [backup_dep, cmocka]), suite: 'unit')
-endforeach
 
 server_deps = [takeover_dep, backup_dep, client_dep, leafnode_dep, cluster_dep, http_dep, mqtt_dep, s3_dep, websocket_dep, options_dep]
 
@@ -81,9 +49,6 @@ server_sources = files(
   'server_urls.c',
   'server_websocket.c',
   'wiring.c',
-  'backup/backup_status.c',
-  'backup/backup_thread.c',
-  'backup/plain_backup.c',
   'command/client_command.c',
   'command/clusterz_command.c',
   'command/complete_command.c',

@@ -1,6 +1,9 @@
 /* When the server backs its store up: at each multiple of the interval since 1970, so that all
  * servers do it at the same time, and on the system request BACKUP, which cannot name a target.
  * On the main worker. */
+#include "backup/backup_room.h"
+#include "backup/backup_thread.h"
+#include "backup/membership.h"
 #include "base/arith.h"
 #include "base/hash.h"
 #include "base/log.h"
@@ -12,9 +15,6 @@
 #include "journal/maintenance/erase.h"
 #include "journal/maintenance/scrubber.h"
 #include "proto/json_members.h"
-#include "server/backup/backup_room.h"
-#include "server/backup/backup_thread.h"
-#include "server/backup/membership.h"
 #include "server/server_private.h"
 #include "store/log/log_hold.h"
 #include "store/log/log_space.h"

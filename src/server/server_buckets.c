@@ -7,14 +7,14 @@
  * that its data is elsewhere.
  *
  * The main worker ticks, and each tick visits the catalog's worker. */
+#include "backup/backup_thread.h"
+#include "backup/membership.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "catalog/absence.h"
 #include "io/clock.h"
 #include "object/bucket/bucket_ops.h"
 #include "object/bucket/declared_bucket.h"
-#include "server/backup/backup_thread.h"
-#include "server/backup/membership.h"
 #include "server/server_private.h"
 
 enum {

@@ -1,8 +1,8 @@
 /* The findings about what the main worker owns: links, certificates, backups and declared buckets.
  */
+#include "backup/backup_status.h"
 #include "cluster/duplicate_name.h"
 #include "io/disk.h"
-#include "server/backup/backup_status.h"
 #include "server/server_private.h"
 #include "server/system/loginz.h"
 

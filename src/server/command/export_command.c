@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "backup/manifest.h"
 #include "base/log.h"
 #include "check/check_command.h"
 #include "config/command_line.h"
@@ -10,7 +11,6 @@
 #include "io/process.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
-#include "server/backup/manifest.h"
 #include "server/command/operator_config.h"
 #include "server/command/repository_command.h"
 #include "server/command/store_key.h"

@@ -3,6 +3,8 @@
 #include <errno.h>
 #include <inttypes.h>
 
+#include "backup/download.h"
+#include "backup/membership.h"
 #include "check/check_command.h"
 #include "io/clock.h"
 #include "io/disk.h"
@@ -12,8 +14,6 @@
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
 #include "proto/url.h"
-#include "server/backup/download.h"
-#include "server/backup/membership.h"
 #include "server/command/repository_private.h"
 #include "server/command/restore_plan.h"
 #include "store/format/path.h"

@@ -1,9 +1,9 @@
-/* The commands on a repository of backups (server/backup/repository.h). Each returns the exit code
+/* The commands on a repository of backups (backup/repository.h). Each returns the exit code
  * (check_command.h). out gets the report, or with STORE_NOT_DONE the reason. */
 #pragma once
 
+#include "backup/backup_job.h"
 #include "base/arena.h"
-#include "server/backup/backup_job.h"
 #include "store/tool/backup.h"
 
 typedef struct RepositoryCommand {

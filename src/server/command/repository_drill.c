@@ -1,6 +1,8 @@
 /* backup --drill: restores each server's store in turn, checks it, and reads all its messages. */
 #include <inttypes.h>
 
+#include "backup/download.h"
+#include "backup/membership.h"
 #include "base/log.h"
 #include "base/sort.h"
 #include "catalog/store_summary.h"
@@ -11,8 +13,6 @@
 #include "proto/bucket.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
-#include "server/backup/download.h"
-#include "server/backup/membership.h"
 #include "server/command/object_check.h"
 #include "server/command/repository_private.h"
 #include "server/command/work_dir.h"

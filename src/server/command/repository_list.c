@@ -1,13 +1,13 @@
 /* The commands that show the backups in a target, or accept their loss. */
 #include <inttypes.h>
 
+#include "backup/histories.h"
+#include "backup/repository_index.h"
+#include "backup/verify.h"
 #include "check/check_command.h"
 #include "io/clock.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
-#include "server/backup/histories.h"
-#include "server/backup/repository_index.h"
-#include "server/backup/verify.h"
 #include "server/command/repository_private.h"
 
 typedef struct Listing {

@@ -1,7 +1,7 @@
 /* What the commands on a repository share. */
 #pragma once
 
-#include "server/backup/repository.h"
+#include "backup/repository.h"
 #include "server/command/repository_command.h"
 
 /* An open target. */

@@ -1,13 +1,13 @@
 /* backup --remove-history: deletes the backups of one history. */
 #include <inttypes.h>
 
+#include "backup/histories.h"
+#include "backup/retention.h"
 #include "check/check_command.h"
 #include "cli/printable.h"
 #include "cli/question.h"
 #include "io/clock.h"
 #include "proto/timefmt.h"
-#include "server/backup/histories.h"
-#include "server/backup/retention.h"
 #include "server/command/repository_private.h"
 
 /* The history as the chosen servers see it among their others. */

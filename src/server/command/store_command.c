@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "backup/manifest.h"
+#include "backup/plain_backup.h"
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -19,8 +21,6 @@
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
 #include "proto/timefmt_period.h"
-#include "server/backup/manifest.h"
-#include "server/backup/plain_backup.h"
 #include "server/command/operator_config.h"
 #include "server/command/repository_command.h"
 #include "server/command/restore_notes.h"

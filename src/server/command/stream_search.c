@@ -3,6 +3,7 @@
 #include <ftw.h>
 #include <stdio.h>
 
+#include "backup/download.h"
 #include "catalog/store_summary.h"
 #include "check/check_command.h"
 #include "check/offline_options.h"
@@ -10,7 +11,6 @@
 #include "io/disk.h"
 #include "io/path_check.h"
 #include "proto/timefmt.h"
-#include "server/backup/download.h"
 #include "server/command/repository_command.h"
 #include "store/format/path.h"
 #include "store/tool/store_path.h"

@@ -3,7 +3,7 @@
  * of the stream up to the time asked for. Blocks. */
 #pragma once
 
-#include "server/backup/target.h"
+#include "backup/target.h"
 #include "store/tool/backup.h"
 #include "takeover/standalone.h"
 

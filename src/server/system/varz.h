@@ -3,6 +3,7 @@
 
 #include <stdint.h>
 
+#include "backup/backup_status.h"
 #include "bus/bus.h"
 #include "cluster/cluster.h"
 #include "config/options.h"
@@ -11,7 +12,6 @@
 #include "front/s3/s3_port.h"
 #include "leafnode/leafnodes.h"
 #include "monitor/metrics.h"
-#include "server/backup/backup_status.h"
 #include "server/ocsp/ocsp_peers.h"
 #include "server/resolver/account_directory.h"
 
