@@ -32,7 +32,8 @@ MAY_INCLUDE = {  # docs/internals/architecture.md has the same table with the re
     "config": ["base", "proto", "io", "tls", "compression", "store", "bus", "auth", "stream", "object", "leafnode", "cluster", "front/client", "front/s3", "cli"],
     "check": ["base", "proto", "io", "store", "stream", "catalog", "jetstream", "cli", "config"],
     "backup": ["base", "proto", "io", "http_client", "store", "journal", "catalog", "object", "monitor", "front/s3", "config", "check"],
-    "server": ["base", "cli", "proto", "io", "tls", "http_client", "compression", "store", "bus", "journal", "auth", "stream", "catalog", "object", "jetstream", "takeover", "leafnode", "cluster", "monitor", "front/client", "front/http", "front/mqtt", "front/s3", "front/websocket", "config", "check", "backup"],
+    "command": ["base", "proto", "io", "tls", "http_client", "store", "stream", "catalog", "object", "takeover", "monitor", "cli", "config", "check", "backup"],
+    "server": ["base", "cli", "proto", "io", "tls", "http_client", "compression", "store", "bus", "journal", "auth", "stream", "catalog", "object", "jetstream", "takeover", "leafnode", "cluster", "monitor", "front/client", "front/http", "front/mqtt", "front/s3", "front/websocket", "config", "check", "backup", "command"],
 }
 UPWARD = os.path.join(ROOT, "tools", "upward.txt")  # includes of a folder above, each with its reason; the list only shrinks
 PRIVATE = ("_private.h", "/stream_parts.h")  # only files of the same folder, and tests, include these

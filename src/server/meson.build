@@ -1,13 +1,12 @@
+# The program: wiring, reload and `main`.
 # resolver/: Finds, stores and serves the JWTs of accounts.
 # system/: The system account: its events and services, /varz and /accountz.
 # ocsp/: OCSP: staples, and the certificates of peers.
-# command/: The commands other than serving.
-# init/: `holdwater init`, which writes the files of a new cluster.
 
-server_deps = [takeover_dep, backup_dep, client_dep, leafnode_dep, cluster_dep, http_dep, mqtt_dep, s3_dep, websocket_dep, options_dep]
+server_deps = [command_dep, takeover_dep, backup_dep, client_dep, leafnode_dep, cluster_dep, http_dep, mqtt_dep, s3_dep, websocket_dep, options_dep]
 
 # Parts of the server that stand alone.
-foreach path : ['resolver/account_book', 'log_sink', 'command/signal_command']
+foreach path : ['resolver/account_book', 'log_sink']
   name = fs.name(path)
   test(
     name + '_test',
@@ -49,36 +48,6 @@ server_sources = files(
   'server_urls.c',
   'server_websocket.c',
   'wiring.c',
-  'command/client_command.c',
-  'command/clusterz_command.c',
-  'command/complete_command.c',
-  'command/healthcheck_command.c',
-  'command/export_command.c',
-  'command/import_command.c',
-  'command/monitor_port.c',
-  'command/object_check.c',
-  'command/operator_config.c',
-  'command/repository_command.c',
-  'command/repository_drill.c',
-  'command/repository_list.c',
-  'command/repository_remove.c',
-  'command/restore_notes.c',
-  'command/restore_plan.c',
-  'command/signal_command.c',
-  'command/store_command.c',
-  'command/store_key.c',
-  'command/stream_search.c',
-  'command/work_dir.c',
-  'init/arguments.c',
-  'init/authority.c',
-  'init/common_conf.c',
-  'init/files.c',
-  'init/folder.c',
-  'init/init_command.c',
-  'init/next_steps.c',
-  'init/secrets.c',
-  'init/settings.c',
-  'init/templates.c',
   'ocsp/ocsp_cache.c',
   'ocsp/ocsp_fetch.c',
   'ocsp/ocsp_peers.c',

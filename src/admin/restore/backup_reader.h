@@ -1,5 +1,5 @@
 /* BackupReader: one stream out of a backup. Only the server's program reads stores, so this starts
- * it (server/command/export_command.h) and reads its output. */
+ * it (command/export_command.h) and reads its output. */
 #pragma once
 
 #include <jansson.h>

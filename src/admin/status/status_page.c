@@ -8,7 +8,7 @@
 
 enum { EXIT_NO_ANSWER = 1, READ_BYTES = 64 * 1024 };
 
-/* Returns the exit code of print-clusterz (server/command/clusterz_command.h), or -1. */
+/* Returns the exit code of print-clusterz (command/clusterz_command.h), or -1. */
 static int run_server_program(const char *config_file, Buf *out) {
     const char *const words[] = {"holdwater", "print-clusterz", "--", config_file, NULL};
     FILE *output = NULL;

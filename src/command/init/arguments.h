@@ -1,0 +1,25 @@
+/* The settings that the flags of `holdwater init` and the AWS variables give. */
+#pragma once
+
+#include "cli/arguments.h"
+#include "command/init/settings.h"
+
+typedef enum InitAction {
+    INIT_CREATE,
+    INIT_ADD_HOST,
+    INIT_REMOVE_HOST,
+    INIT_ADD_REGION,
+    INIT_ROTATE,
+    INIT_RENEW,
+    INIT_UPDATE,
+    INIT_ACTIONS
+} InitAction;
+
+typedef struct InitArguments {
+    InitAction action;
+    Slice out, hosts, region, secrets, backup_ca_file, store_key_file;
+    InitSettings settings; /* those of a new cluster, without hosts and generated secrets */
+} InitArguments;
+
+/* The result borrows from the command line and the environment. */
+MUST_CHECK Status init_arguments_read(const Arguments *given, Buf *error, InitArguments *out);

@@ -1,0 +1,44 @@
+# The commands that work on files, and those that ask or signal the server on this machine.
+# init/: `holdwater init`, which writes the files of a new cluster.
+command_deps = [backup_dep, takeover_dep]
+command_lib = static_library(
+  'command',
+  'client_command.c',
+  'clusterz_command.c',
+  'complete_command.c',
+  'export_command.c',
+  'healthcheck_command.c',
+  'import_command.c',
+  'monitor_port.c',
+  'object_check.c',
+  'operator_config.c',
+  'repository_command.c',
+  'repository_drill.c',
+  'repository_list.c',
+  'repository_remove.c',
+  'restore_notes.c',
+  'restore_plan.c',
+  'signal_command.c',
+  'store_command.c',
+  'store_key.c',
+  'stream_search.c',
+  'work_dir.c',
+  'init/arguments.c',
+  'init/authority.c',
+  'init/common_conf.c',
+  'init/files.c',
+  'init/folder.c',
+  'init/init_command.c',
+  'init/next_steps.c',
+  'init/secrets.c',
+  'init/settings.c',
+  'init/templates.c',
+  include_directories: inc,
+  dependencies: command_deps,
+)
+command_dep = declare_dependency(link_with: command_lib, dependencies: command_deps)
+test(
+  'signal_command_test',
+  executable('signal_command_test', 'signal_command_test.c', 'signal_command.c', dependencies: [options_dep, cmocka]),
+  suite: 'unit',
+)
