@@ -36,8 +36,8 @@
 #include "stream/call/call.h"
 #include "stream/config/read_replicas.h"
 #include "stream/index/filter_index.h"
-#include "stream/lifecycle/stream.h"
 #include "stream/lifecycle/stream_discard.h"
+#include "stream/lifecycle/stream_lifecycle.h"
 
 typedef struct CatalogCluster CatalogCluster;
 /* The messages between the catalogs of servers; on the wire. */

@@ -2,7 +2,7 @@
 
 #include "base/mem.h"
 #include "catalog/route/call_route.h"
-#include "stream/lifecycle/stream.h"
+#include "stream/lifecycle/stream_lifecycle.h"
 
 typedef struct Listings {
     Task task;            /* due while cost is not 0 */

@@ -14,7 +14,7 @@
 #include "proto/json_members.h"
 #include "store/log/blob_table.h"
 #include "stream/consumer/consumer_set.h"
-#include "stream/lifecycle/stream.h"
+#include "stream/lifecycle/stream_lifecycle.h"
 #include "stream/source/source.h"
 
 enum { JOINED_BYTES_PER_STEP = 512 * 1024 };

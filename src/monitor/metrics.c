@@ -17,7 +17,7 @@
 #include "monitor/metrics_store.h"
 #include "monitor/metrics_text.h"
 #include "monitor/verdict.h"
-#include "stream/lifecycle/stream.h"
+#include "stream/lifecycle/stream_lifecycle.h"
 
 /* Streams and consumers on a page, each, unless it is asked for more. */
 enum { ASSETS_DEFAULT = 1000 };

@@ -4,8 +4,8 @@
 #include "catalog/health/group_health.h"
 #include "monitor/metrics_text.h"
 #include "stream/lifecycle/read_replica_view.h"
-#include "stream/lifecycle/stream.h"
 #include "stream/lifecycle/stream_assignment.h"
+#include "stream/lifecycle/stream_lifecycle.h"
 
 /* Degraded streams with a series of their own, the worst first. */
 enum { NAMED_STREAMS_MAX = 100 };

@@ -10,7 +10,7 @@
 #include "proto/json.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
-#include "stream/lifecycle/stream.h"
+#include "stream/lifecycle/stream_lifecycle.h"
 
 typedef struct Raftz {
     Gather gather;

@@ -9,7 +9,7 @@
 #include "monitor/monitor_pages.h"
 #include "monitor/stream_walk.h"
 #include "proto/json_members.h"
-#include "stream/lifecycle/stream.h"
+#include "stream/lifecycle/stream_lifecycle.h"
 #include "stream/source/source.h"
 
 typedef struct StreamRow {

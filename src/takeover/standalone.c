@@ -7,7 +7,7 @@
 #include "proto/json_members.h"
 #include "proto/s2.h"
 #include "stream/archive/snapshot_read.h"
-#include "stream/lifecycle/stream.h"
+#include "stream/lifecycle/stream_lifecycle.h"
 #include "takeover/standalone_txn.h"
 #include "takeover/takeover_world.h"
 

@@ -15,7 +15,7 @@
 #include "journal/raft/replica_private.h"
 #include "link_sim.h"
 #include "machine_sim.h"
-#include "stream/lifecycle/stream.h"
+#include "stream/lifecycle/stream_lifecycle.h"
 #include "stream/write/stream_write.h"
 
 enum { SETTLE_MS = 20 * 1000, FAILOVER_MS = 2000, ELECTIONS_MS = 6000, RETRY_MS = 50 };

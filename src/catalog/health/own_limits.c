@@ -5,7 +5,7 @@
 #include "journal/store_space.h"
 #include "journal/volume_room.h"
 #include "store/log/log_space.h"
-#include "stream/lifecycle/stream.h"
+#include "stream/lifecycle/stream_lifecycle.h"
 #include "stream/write/usage.h"
 
 /* A volume that other programs fill is no finding while it has so much room, and more than the

@@ -11,7 +11,7 @@
 #include "journal/raft/replica.h"
 #include "journal/store_memory.h"
 #include "store/log/log_stats.h"
-#include "stream/lifecycle/stream.h"
+#include "stream/lifecycle/stream_lifecycle.h"
 #include "stream/write/usage.h"
 
 static void step_down_from_all(Worker *here, Mail *mail) {

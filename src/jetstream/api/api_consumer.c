@@ -7,7 +7,7 @@
 #include "stream/consumer/consumer_owner.h"
 #include "stream/consumer/consumer_resume.h"
 #include "stream/consumer/hosting.h"
-#include "stream/lifecycle/stream.h"
+#include "stream/lifecycle/stream_lifecycle.h"
 #include "stream/message/stream_wait.h"
 
 /* CONSUMER.* on the stream's home. */

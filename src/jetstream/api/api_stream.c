@@ -7,8 +7,8 @@
 #include "object/version/client_writes.h"
 #include "proto/headers.h"
 #include "stream/call/call.h"
-#include "stream/lifecycle/stream.h"
 #include "stream/lifecycle/stream_answer.h"
+#include "stream/lifecycle/stream_lifecycle.h"
 #include "stream/write/object/version_guard.h"
 #include "stream/write/purge/split_purge.h"
 

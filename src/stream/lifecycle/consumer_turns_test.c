@@ -7,7 +7,7 @@
 #include "io/crowd.h"
 #include "rig/turns.h"
 #include "stream/consumer/pull.h"
-#include "stream/lifecycle/stream.h"
+#include "stream/lifecycle/stream_lifecycle.h"
 
 enum { CONSUMERS = 4000 };
 

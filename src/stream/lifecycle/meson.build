@@ -4,7 +4,7 @@ jetstream_sources += files(
   'read_replica_view.c',
   'restored_stream.c',
   'serve_obstacles.c',
-  'stream.c',
+  'stream_lifecycle.c',
   'stream_apply.c',
   'stream_assignment.c',
   'stream_cluster.c',

@@ -3,7 +3,7 @@
  * Assignment.is_restored keeps that over a restart or an election. On the stream's home. */
 #pragma once
 
-#include "stream/lifecycle/stream.h"
+#include "stream/lifecycle/stream_lifecycle.h"
 
 /* The archive is read, and the stream has got its name. */
 void restored_stream_begin(Stream *stream);

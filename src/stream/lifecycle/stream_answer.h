@@ -2,7 +2,7 @@
 #pragma once
 
 #include "stream/call/call.h"
-#include "stream/lifecycle/stream.h"
+#include "stream/lifecycle/stream_lifecycle.h"
 
 /* The header of a request whose sender may use STREAM.MSG.GET, but not direct gets. Client
  * libraries choose between the two by allow_direct. A bucket with read replicas has that from the

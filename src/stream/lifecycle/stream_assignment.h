@@ -4,7 +4,7 @@
 
 #include "journal/raft/replica.h"
 #include "stream/config/assignment.h"
-#include "stream/lifecycle/stream.h"
+#include "stream/lifecycle/stream_lifecycle.h"
 
 /* A stream has this if its replicas have changed since it was created. */
 typedef struct StreamAssignment {

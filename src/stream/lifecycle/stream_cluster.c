@@ -2,8 +2,8 @@
 #include "proto/json_members.h"
 #include "stream/call/group_view.h"
 #include "stream/lifecycle/read_replica_view.h"
-#include "stream/lifecycle/stream.h"
 #include "stream/lifecycle/stream_assignment.h"
+#include "stream/lifecycle/stream_lifecycle.h"
 #include "stream/message/stream_read.h"
 
 enum { GROUP_NAME_LEN = 8 };

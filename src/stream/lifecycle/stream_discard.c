@@ -11,7 +11,7 @@
 #include "proto/json_members.h"
 #include "stream/archive/snapshot_file.h"
 #include "stream/call/advisory.h"
-#include "stream/lifecycle/stream.h"
+#include "stream/lifecycle/stream_lifecycle.h"
 
 /* A deletion reaches a connected server within this time. */
 #define DELETION_NS ((int64_t)2 * NS_PER_S)

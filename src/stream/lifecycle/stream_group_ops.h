@@ -1,7 +1,7 @@
 /* A stream as a group of the journal. Private to lifecycle/ and tests. */
 #pragma once
 
-#include "stream/lifecycle/stream.h"
+#include "stream/lifecycle/stream_lifecycle.h"
 
 extern const GroupOps stream_group_ops;
 

@@ -1,4 +1,4 @@
-#include "stream/lifecycle/stream.h"
+#include "stream/lifecycle/stream_lifecycle.h"
 
 #include "base/mem.h"
 #include "base/slice_list.h"
