@@ -1,3 +1,4 @@
+# grants/: The rights of stored keys.
 proto_sources = files(
   'archive.c',
   'archive_v1.c',

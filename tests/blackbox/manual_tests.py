@@ -105,5 +105,10 @@ def the_manual_names_every_alert_and_source_folder(context):
     page = (ROOT / "docs/operations/monitoring.md").read_text("utf-8")
     assert alerts and not [name for name in alerts if f"`{name}`" not in page]
     page = (ROOT / "docs/internals/architecture.md").read_text("utf-8").partition("## Folders")[2]
-    folders = {path.parent.name for path in ROOT.glob("src/**/*.c") if "target" not in path.parts}
-    assert not [name for name in folders if not re.search(rf"[`/]{name}/?`", page)]
+    for folder in {path.parent for path in ROOT.glob("src/**/*.c") if "target" not in path.parts}:
+        if folder.parent in (ROOT / "src", ROOT / "src/front"):
+            assert re.search(rf"[`/]{folder.name}/?`", page), folder
+        elif (folder / "meson.build").exists():
+            assert (folder / "meson.build").read_text("utf-8").startswith("# "), folder
+        else:
+            assert f"# {folder.name}/: " in (folder.parent / "meson.build").read_text("utf-8"), folder

@@ -1,3 +1,4 @@
+# key/: The login of a stored key, and the checks of its grants.
 client_sources = files(
   'accstatz.c',
   'client.c',

@@ -1,3 +1,4 @@
+# Buckets: their settings and listings.
 jetstream_sources += files(
   'bucket_info.c',
   'bucket_ops.c',

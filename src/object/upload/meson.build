@@ -1,3 +1,4 @@
+# Multipart uploads.
 jetstream_sources += files(
   'complete_verb.c',
   'completion_check.c',

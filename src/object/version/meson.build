@@ -1,3 +1,4 @@
+# The versions of objects.
 jetstream_sources += files(
   'client_writes.c',
   'expiry_pass.c',

@@ -1,3 +1,4 @@
+# Writes, copies and deletes objects.
 jetstream_sources += files(
   'chunk_resume.c',
   'chunk_write.c',
