@@ -63,10 +63,11 @@ Status moved_listeners_check(const Options *old, const Options *now, Buf *out_er
         const ListenerKind *a = &before[i], *b = &after[i];
         bool is_moved = a->port != 0 && (a->port != b->port || !slice_equal(a->host, b->host));
         if (is_moved && (a->guards & ~b->guards) != 0) {
-            buf_printf(out_error,
-                       "config reload not supported: the door for %s would stay open at its old "
-                       "address without its TLS or login; restart the server",
-                       a->name);
+            buf_printf(
+                out_error,
+                "config reload not supported: the listener for %s would stay open at its old "
+                "address without its TLS or login; restart the server",
+                a->name);
             return ERR_UNSUPPORTED;
         }
     }

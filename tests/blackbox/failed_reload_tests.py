@@ -156,5 +156,5 @@ def a_door_that_stays_open_until_a_restart_keeps_its_login(context):
         for door in doors:
             name = door.split()[0]
             reload(server, whole.replace(door, ""), " server configuration")
-            assert f"the door for {name} would stay open" in server.log_text(), server.log_text()
+            assert f"the listener for {name} would stay open" in server.log_text(), server.log_text()
         reload(server, whole.replace(login, 'listen: "127.0.0.1:-1"'), "Reloaded server configuration")
