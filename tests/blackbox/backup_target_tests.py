@@ -9,9 +9,9 @@ import subprocess
 import threading
 from pathlib import Path
 
-import backup_schedule_tests as schedule
 import fake_s3
 from backup_repository_tests import KEEP_TWO, SMALL, TO, new_site, now
+from backup_schedule_tests import back_up, metrics, serve, write
 from fake_s3 import error
 from run import Skip, test
 from server import HANG_S, Server, until
@@ -70,19 +70,19 @@ def a_restore_outlasts_errors_and_continues_after_a_failure(context):
 
 @test()
 def backups_that_vanish_are_reported_until_the_loss_is_accepted(context):
-    with new_site(context) as site, schedule.serve(context, f'to: "{site.folder}", every: off') as server:
-        schedule.write(server)
+    with new_site(context) as site, serve(context, f'to: "{site.folder}", every: off') as server:
+        write(server)
         for lose in lambda: site.files("*_ok")[0].unlink(), lambda: shutil.rmtree(site.folder):
-            schedule.back_up(server), schedule.back_up(server)
+            back_up(server), back_up(server)
             server.stop(), lose(), server.start()
             for _ in range(2):
-                assert "have vanished" in schedule.back_up(server, code=1)
+                assert "have vanished" in back_up(server, code=1)
             assert "is missing" in site.run("backup", "--list", TO, code=1)
-            assert schedule.metrics(server)["failed"] and "warning" in server.get("/healthz")
+            assert metrics(server)["failed"] and "warning" in server.get("/healthz")
             (warning,) = site.run("status", "--server", server.url.replace("//", "//sys:sys@"), "--json", code=1)["warnings"]
             assert "--accept-loss" in warning["text"]
             assert site.run("backup", "--accept-loss", TO, "--json")["backups_lost"] == 1
-        schedule.back_up(server), site.run("backup", "--verify", TO)
+        back_up(server), site.run("backup", "--verify", TO)
 
 
 @test()

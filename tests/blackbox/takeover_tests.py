@@ -10,12 +10,12 @@ import subprocess
 import tarfile
 import tempfile
 
-import recovery_tests
 from backup_tests import command, fill, genuine, give_up, is_given_up_kept, raise_first_seq, same, span, until, view
+from recovery_tests import free_port, health, launch
 from run import Skip, test
+from server import HANG_S, Server
+from server import until as until_now
 from wire import Wire
-
-from server import HANG_S, Server, until as until_now
 
 
 def files_of(folder):
@@ -638,18 +638,18 @@ def healthz_tells_how_far_a_takeover_is_and_a_stop_ends_it(context):
                 wire.send(b"PUB s.x 40\r\n%040d\r\n" % count * 5000)
                 until(lambda count=count: wire.api("STREAM.INFO.S")["state"]["messages"] == count)
         one.stop()
-        port, monitor = recovery_tests.free_port(), recovery_tests.free_port()
+        port, monitor = free_port(), free_port()
         def state():
-            return recovery_tests.health(monitor)[1].get("error", "")
-        process = recovery_tests.launch(context, one, port, monitor)
+            return health(monitor)[1].get("error", "")
+        process = launch(context, one, port, monitor)
         try:
             until(lambda: "taking over the store of nats-server, " in state() and "; 1 stream is not ready: '$G > S'" in state())
             process.expected.add(1)  # the takeover is not done
             process.terminate()
             process.wait(HANG_S)
             assert not glob.glob(f"{one.dir}/store/*/SUPER*") and not glob.glob(f"{one.dir}/store/*/takeover*")
-            process = recovery_tests.launch(context, one, port, monitor)
-            until(lambda: recovery_tests.health(monitor)[0] == 200)
+            process = launch(context, one, port, monitor)
+            until(lambda: health(monitor)[0] == 200)
             with Wire(port) as wire:
                 assert wire.api("STREAM.INFO.S")["state"]["messages"] == 300_000
         finally:
