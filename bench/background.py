@@ -8,9 +8,9 @@ anew on the same store with only the one kind of work allowed. The longest turn 
 --steady (as root): without the puts that a pause of the machine has met; "chrt -r 1 background.py --steady ..." tells most of the server alone."""
 import argparse, glob, json, os, re, subprocess, sys, threading, time, urllib.request
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "tests", "lib"))
-from server import Server  # noqa: E402
-from wire import Wire  # noqa: E402
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "tests"))
+from lib.server import Server  # noqa: E402
+from lib.wire import Wire  # noqa: E402
 
 SYSTEM = "accounts { $SYS { users: [ {user: admin, password: pw} ] } }\n"
 ADMIN = {"user": "admin", "pass": "pw"}

@@ -6,8 +6,10 @@ import argparse
 import re
 import statistics
 import sys
+from pathlib import Path
 from typing import NamedTuple
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
 from harness import Figures, Generator, add_generator_options, expand, started
 
 

@@ -17,10 +17,9 @@ import sys
 import time
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "tests" / "lib"))
-from wire import Wire  # type: ignore[import-not-found]  # noqa: E402
-
-from server import Server  # type: ignore[import-not-found]  # noqa: E402
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
+from lib.server import Server  # type: ignore[import-not-found]  # noqa: E402
+from lib.wire import Wire  # type: ignore[import-not-found]  # noqa: E402
 
 PIECE_BYTES = 128 * 1024
 PIECES_AHEAD = 512

@@ -15,6 +15,7 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple, TextIO
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
 import compare_report as report
 import peers
 import s3

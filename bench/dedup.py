@@ -5,8 +5,11 @@ what deduplication costs payloads that are unique."""
 import argparse
 import os
 import shutil
+import sys
 import time
+from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
 from harness import Server, Wire, started, until
 from transactions import cpu_us
 

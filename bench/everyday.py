@@ -11,6 +11,7 @@ import tempfile
 from functools import partial
 from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
 from harness import ROOT, Figures, Server, Wire, ask, started, stretched, until
 
 # So long that the rest of a call's time is small beside one sync, or one round trip.

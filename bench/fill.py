@@ -17,11 +17,9 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-TESTS = Path(__file__).resolve().parent.parent / "tests"
-sys.path[:0] = [str(TESTS / "lib"), str(TESTS / "cluster")]
-from replicated import create, three  # type: ignore[import-not-found]  # noqa: E402
-
-from server import until  # type: ignore[import-not-found]  # noqa: E402
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
+from lib.cluster.replicated import create, three  # type: ignore[import-not-found]  # noqa: E402
+from lib.server import until  # type: ignore[import-not-found]  # noqa: E402
 
 WINDOW_BYTES = 2_000_000
 WINDOWS_PER_TIDY = 32

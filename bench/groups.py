@@ -14,10 +14,9 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 
-TESTS = Path(__file__).resolve().parent.parent / "tests"
-sys.path[:0] = [str(TESTS / "lib"), str(TESTS / "cluster")]
-from rig import Cluster, Member  # type: ignore[import-not-found]  # noqa: E402
-from wire import Msg  # type: ignore[import-not-found]  # noqa: E402
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
+from lib.cluster.rig import Cluster, Member  # type: ignore[import-not-found]  # noqa: E402
+from lib.wire import Msg  # type: ignore[import-not-found]  # noqa: E402
 
 WINDOW = 2000
 PHASE_S_MAX = 300

@@ -10,14 +10,13 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parent.parent
-sys.path[:0] = [str(ROOT / "tests/lib"), str(ROOT / "tests/cluster")]
-from regions import SuperCluster  # type: ignore[attr-defined]  # noqa: E402
-from rig import Cluster, ask  # type: ignore[import-not-found]  # noqa: E402
-from stretched import limit, stretched  # type: ignore[import-not-found]  # noqa: E402
-from wire import Wire  # type: ignore[import-not-found]  # noqa: E402
+from lib.cluster.regions import SuperCluster  # type: ignore[import-not-found]
+from lib.cluster.rig import Cluster, ask  # type: ignore[import-not-found]
+from lib.cluster.stretched import limit, stretched  # type: ignore[import-not-found]
+from lib.server import Server, free_port, until  # type: ignore[import-not-found]
+from lib.wire import Wire  # type: ignore[import-not-found]
 
-from server import Server, free_port, until  # type: ignore[import-not-found]  # noqa: E402
+ROOT = Path(__file__).resolve().parent.parent
 
 __all__ = [
     "Figures",

@@ -15,12 +15,10 @@ import sys
 from pathlib import Path
 from typing import Any, NamedTuple
 
-TESTS = Path(__file__).resolve().parent.parent / "tests"
-sys.path[:0] = [str(TESTS / "lib"), str(TESTS / "cluster")]
-from rig import Cluster  # type: ignore[import-not-found]  # noqa: E402
-from wire import Msg, Wire  # type: ignore[import-not-found]  # noqa: E402
-
-from server import until  # type: ignore[import-not-found]  # noqa: E402
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
+from lib.cluster.rig import Cluster  # type: ignore[import-not-found]  # noqa: E402
+from lib.server import until  # type: ignore[import-not-found]  # noqa: E402
+from lib.wire import Msg, Wire  # type: ignore[import-not-found]  # noqa: E402
 
 
 class Shape(NamedTuple):

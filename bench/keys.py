@@ -6,12 +6,14 @@ import json
 import resource
 import socket
 import statistics
+import sys
 import time
 from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
 from harness import Server, Wire, ask, started
-from rig import ACCOUNTS  # type: ignore[import-not-found]
-from stored_keys import credentials, key, until_level  # type: ignore[import-not-found]
+from lib.cluster.rig import ACCOUNTS  # type: ignore[import-not-found]
+from lib.cluster.stored_keys import credentials, key, until_level  # type: ignore[import-not-found]
 
 WINDOW, WINDOWS, ROUNDS = 256, 100, 15
 Login = dict[str, str]

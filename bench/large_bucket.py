@@ -6,9 +6,12 @@ import argparse
 import ctypes
 import random
 import subprocess
+import sys
 import time
+from pathlib import Path
 from typing import Any
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
 from harness import Figures, Generator, Server, Wire, add_generator_options, until
 
 

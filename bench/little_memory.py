@@ -25,11 +25,12 @@ from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 from threading import Event
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
 import boto3  # type: ignore[import-untyped]
 from botocore.config import Config  # type: ignore[import-untyped]
 from harness import ROOT, Wire, ask, free_port, until
+from lib.wire import Closed  # type: ignore[import-not-found]
 from small_machine import CGROUPS
-from wire import Closed  # type: ignore[import-not-found]
 
 HOSTS = ["127.0.0.2", "127.0.0.3", "127.0.0.4"]
 BATCH, PULL = 4000, 20_000

@@ -18,14 +18,15 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
 import nats
 from harness import ROOT, Generator, add_generator_options, until
 from s3_client import MIB, PASSWORD, USER, endpoint_of
 from small_machine import add_machine_options, run, small_machine
 
 # isort: split
-from deployments import ACCOUNTS, Context, running  # type: ignore[import-not-found]
-from replicated import call, create, lead  # type: ignore[import-not-found]
+from lib.cluster.replicated import call, create, lead  # type: ignore[import-not-found]
+from lib.s3.deployments import ACCOUNTS, Context, running  # type: ignore[import-not-found]
 
 CHUNK_BYTES = 128 * 1024
 WITHOUT_FLAGS = ("lone-upload", "floor")

@@ -14,10 +14,9 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "tests" / "lib"))
-import mqtt_wire as mq  # type: ignore[import-not-found]  # noqa: E402
-
-from server import Server  # type: ignore[import-not-found]  # noqa: E402
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
+from lib import mqtt_wire as mq  # type: ignore[import-not-found]  # noqa: E402
+from lib.server import Server  # type: ignore[import-not-found]  # noqa: E402
 
 IDS = range(1, 501)
 PAYLOAD = bytes(128)

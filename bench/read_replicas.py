@@ -9,10 +9,13 @@ Values are random, so compression does not shrink them. Idle traffic is subtract
 import argparse
 import os
 import statistics
+import sys
 import time
 import types
+from pathlib import Path
 from typing import Any
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
 from harness import SuperCluster, ask
 
 WATCHERS = 50

@@ -13,10 +13,13 @@ import json
 import os
 import signal
 import statistics
+import sys
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable
+from pathlib import Path
 from typing import Any
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
 import nats
 from beside_upload import PIECE_BYTES, upload
 from harness import Figures, limit, stretched

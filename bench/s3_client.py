@@ -3,7 +3,6 @@
 import http.client
 import os
 import subprocess
-import sys
 import tempfile
 import time
 import urllib.error
@@ -15,14 +14,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from harness import ROOT, until
-
-sys.path.append(str(ROOT / "tests/s3"))
-from botocore.auth import S3SigV4Auth  # type: ignore[import-untyped]  # noqa: E402
-from botocore.awsrequest import AWSRequest  # type: ignore[import-untyped]  # noqa: E402
-from botocore.credentials import Credentials  # type: ignore[import-untyped]  # noqa: E402
-from deployments import PASSWORD, USER, Context  # type: ignore[import-not-found]  # noqa: E402
-from rig import hold_port  # type: ignore[import-not-found]  # noqa: E402
+from botocore.auth import S3SigV4Auth  # type: ignore[import-untyped]
+from botocore.awsrequest import AWSRequest  # type: ignore[import-untyped]
+from botocore.credentials import Credentials  # type: ignore[import-untyped]
+from harness import until
+from lib.cluster.rig import hold_port  # type: ignore[import-not-found]
+from lib.s3.deployments import PASSWORD, USER, Context  # type: ignore[import-not-found]
 
 __all__ = ["MIB", "PASSWORD", "USER", "Endpoint", "Request", "endpoint_of", "holdwater", "minio"]
 
@@ -78,7 +75,7 @@ class Endpoint:
 
 @contextmanager
 def holdwater(binary: str, count: int = 1) -> Iterator[Any]:
-    """The Servers of tests/s3/deployments.py."""
+    """The Servers of tests/lib/s3/deployments.py."""
     with Context(os.path.abspath(binary), count).start(jetstream="max_file: 15GB") as servers:
         yield servers
 

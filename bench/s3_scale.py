@@ -15,12 +15,15 @@ import random
 import signal
 import statistics
 import subprocess
+import sys
 import tempfile
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from typing import Any
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
 from harness import ROOT, until
 from s3_client import MIB, PASSWORD, USER, endpoint_of, holdwater
 
@@ -150,7 +153,7 @@ def expiry(servers: Any, options: argparse.Namespace) -> None:
 
 
 def redis(servers: Any, options: argparse.Namespace) -> None:
-    from redis_server import Redis  # type: ignore[import-not-found]
+    from lib.s3.redis_server import Redis  # type: ignore[import-not-found]
 
     with Redis() as old, tempfile.NamedTemporaryFile("w+") as log:
         old.fill(options.count)

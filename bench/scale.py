@@ -7,11 +7,13 @@ import os
 import shutil
 import signal
 import subprocess
+import sys
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
 from expiring import STREAM, Sessions
 from harness import Figures, Generator, Server, Wire, add_generator_options, started, until
 from reading import GROUPS, api, measure, requests

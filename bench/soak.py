@@ -21,9 +21,10 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 from threading import Event
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
 from harness import ROOT, Figures, Wire, ask, until
+from lib.wire import Closed  # type: ignore[import-not-found]
 from little_memory import HOSTS, PATIENCE_S, RECIPES, Host, Run
-from wire import Closed  # type: ignore[import-not-found]
 
 OVERWRITES, OVERWRITE_PAUSE_S = 100, 0.1
 FLAG_PAUSE_S, FLAG_TIMEOUT_S = 0.05, 5

@@ -7,9 +7,9 @@ Memory is resident memory beyond that of the empty server. Puts (--puts: only th
 outstanding on one connection, 128 B, in turn over all streams; the other binary does the same with sync_interval: always."""
 import argparse, json, os, subprocess, sys, time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "tests", "lib"))
-from server import Server  # noqa: E402
-from wire import Msg, Wire  # noqa: E402
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "tests"))
+from lib.server import Server  # noqa: E402
+from lib.wire import Msg, Wire  # noqa: E402
 
 OUTSTANDING = 256
 

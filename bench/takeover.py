@@ -5,7 +5,10 @@ Needs three times the store's size in $TMPDIR."""
 import argparse
 import os
 import subprocess
+import sys
+from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
 from harness import Generator, Server, add_generator_options
 
 

@@ -13,10 +13,9 @@ from pathlib import Path
 from typing import NamedTuple
 
 HERE = Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "tests" / "lib"))
-from certs import Certs  # type: ignore[import-not-found]  # noqa: E402
-
-from server import Server  # type: ignore[import-not-found]  # noqa: E402
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
+from lib.certs import Certs  # type: ignore[import-not-found]  # noqa: E402
+from lib.server import Server  # type: ignore[import-not-found]  # noqa: E402
 
 
 class Workload(NamedTuple):

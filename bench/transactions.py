@@ -3,8 +3,11 @@
 
 import argparse
 import json
+import sys
 import time
+from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
 from harness import Server, Wire, started
 
 VALUE = "v" * 128

@@ -7,10 +7,12 @@ import argparse
 import json
 import re
 import subprocess
+import sys
 import tempfile
 from contextlib import ExitStack
 from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
 from harness import Generator, add_generator_options, free_port, until
 
 HOSTS = ["127.0.0.2", "127.0.0.3", "127.0.0.4"]

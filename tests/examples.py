@@ -9,11 +9,10 @@ import subprocess
 import sys
 import threading
 
-sys.path[:0] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), name) for name in ("lib", "cluster")]
-import processes
-from results import Results, add_options, is_chosen
-from rig import Cluster
-from server import Server
+from lib import processes
+from lib.cluster.rig import Cluster
+from lib.results import Results, add_options, is_chosen
+from lib.server import Server
 
 TOUR = "cli-tour.sh"
 # One of them reserves 50 GiB, which is refused where less than that is three quarters of the free disk.

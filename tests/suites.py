@@ -7,8 +7,7 @@ Counted is what passes with nats-server 2.15.1 and is neither flaky there nor ru
 says why: one whose server has an option that is not supported yet is skipped, and its option named."""
 import argparse, os, re, subprocess, sys, tempfile
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
-from results import Results, add_options  # noqa: E402
+from lib.results import Results, add_options
 
 OPTION = re.compile(r'option "([a-z_.0-9]+)" is not supported yet')
 # Flaky with nats-server too, though the baseline does not say so. Its handler cancels the context

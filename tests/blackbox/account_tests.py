@@ -5,13 +5,13 @@ import json
 import subprocess
 
 from backup_tests import cli
-from identity import Key, enter
 from identity_tests import Operated, Web
-from patient import nats
+from lib.identity import Key, enter
+from lib.patient import nats
+from lib.server import HANG_S, Server, until
+from lib.wire import Msg
 from reload_tests import login, reload
 from run import test
-from server import HANG_S, Server, until
-from wire import Msg
 
 
 def accounts(*shared, importer="jetstream: enabled"):

@@ -9,10 +9,10 @@ import time
 
 import boto3
 from backup_repository_tests import SMALL, TO, flip, new_site
-from fake_s3 import error
+from lib.fake_s3 import error
+from lib.server import HANG_S, free_port, until
+from lib.wire import Wire
 from run import test
-from server import HANG_S, free_port, until
-from wire import Wire
 
 
 def drill(site, *words, code=0):

@@ -8,11 +8,10 @@ import time
 from pathlib import Path
 
 from backup_repository_tests import TO, new_site
-from fake_s3 import error
 from init_tests import Folder
+from lib.fake_s3 import error
+from lib.server import HANG_S, Server, until
 from run import test
-
-from server import HANG_S, Server, until
 
 HOUR_S = 3600
 

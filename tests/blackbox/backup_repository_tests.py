@@ -13,10 +13,10 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from fake_s3 import FakeS3, error
+from lib.fake_s3 import FakeS3, error
+from lib.server import Server, free_port, until
+from lib.wire import Wire
 from run import test
-from server import Server, free_port, until
-from wire import Wire
 
 SMALL = "segment_bytes: 1M\ncheckpoint_bytes: 1000000\n"
 SECRET = "the/secret+key"

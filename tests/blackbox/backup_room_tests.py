@@ -7,11 +7,11 @@ import tempfile
 from pathlib import Path
 
 from backup_schedule_tests import NEVER, SYSTEM, back_up, reload, status
+from lib.server import Server, until
+from lib.volume import MIB, Bucket, occupy, volume
+from lib.wire import Wire
 from run import Skip, test
-from server import Server, until
 from unsent_log_tests import tool
-from volume import MIB, Bucket, occupy, volume
-from wire import Wire
 
 REACH = "backups reach back only to "
 SMALL_FILES = "segment_bytes: 1MB\ncheckpoint_bytes: 1MB\n"

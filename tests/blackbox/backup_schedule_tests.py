@@ -12,10 +12,10 @@ import time
 import urllib.request
 from pathlib import Path
 
+from lib.server import HANG_S, Server, free_port, until
+from lib.wire import Wire
 from run import Skip, test
 from scrub_tests import find_in, flip
-from server import HANG_S, Server, free_port, until
-from wire import Wire
 
 SECRET = "very-secret"
 SYSTEM = 'server_name: n1\naccounts { "$SYS" { users: [{ user: sys, password: sys }] } }\n'

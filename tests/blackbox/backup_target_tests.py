@@ -9,13 +9,13 @@ import subprocess
 import threading
 from pathlib import Path
 
-import fake_s3
 from backup_repository_tests import KEEP_TWO, SMALL, TO, new_site, now
 from backup_schedule_tests import back_up, metrics, serve, write
-from fake_s3 import error
+from lib import fake_s3
+from lib.fake_s3 import error
+from lib.server import HANG_S, Server, until
+from lib.wire import Wire
 from run import Skip, test
-from server import HANG_S, Server, until
-from wire import Wire
 
 
 def is_log_chunk(request, method="GET"):

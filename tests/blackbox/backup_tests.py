@@ -1,13 +1,11 @@
 """Backups: of streams with the genuine server and the CLI, in both directions; of whole stores, also of one in use."""
 import datetime, glob, json, os, subprocess, sys, tempfile, threading, time
 
-import archive
+from lib import archive
 from run import Skip, test
-from server import HANG_S, Server
-from wire import Wire
-
-HERE = os.path.dirname(os.path.abspath(__file__))
-ROOT = os.path.dirname(os.path.dirname(HERE))
+from lib.server import HANG_S, Server
+from lib.wire import Wire
+from lib.paths import ROOT
 
 
 def find(*names):

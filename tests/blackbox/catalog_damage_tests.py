@@ -2,9 +2,9 @@
 
 from pathlib import Path
 
+from lib.server import Server
+from lib.wire import Wire
 from run import test
-from server import Server
-from wire import Wire
 
 SECTOR = 512
 KEY = b"$G ORDERS"  # only the catalog's entries have it

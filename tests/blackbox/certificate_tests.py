@@ -6,11 +6,11 @@ import socket
 import ssl
 import tempfile
 
-from certs import Certs
-from identity import Key, answer, body
+from lib.certs import Certs
+from lib.identity import Key, answer, body
+from lib.server import HANG_S, Server, free_port, until
+from lib.wire import Closed, Msg, Wire
 from run import test
-from server import HANG_S, Server, free_port, until
-from wire import Closed, Msg, Wire
 
 
 @contextlib.contextmanager

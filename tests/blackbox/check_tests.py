@@ -3,8 +3,8 @@ import glob, hashlib, json, os, shutil, subprocess
 
 from run import test
 from scrub_tests import fill, find_in, flip
-from server import HANG_S, Server
-from wire import Wire
+from lib.server import HANG_S, Server
+from lib.wire import Wire
 
 
 def check(context, store, code):

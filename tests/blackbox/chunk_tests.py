@@ -5,9 +5,9 @@ from backup_tests import cli, command, serve, store_of
 from extension_tests import play
 from run import test
 from scrub_tests import SYSTEM, find_in, flip, scrub, until
-from server import Server
-from space import SMALL
-from wire import Wire
+from lib.server import Server
+from lib.space import SMALL
+from lib.wire import Wire
 
 DATA = random.Random(5).randbytes(3 << 20)
 BIG = b"<big>" + random.Random(6).randbytes(64 * 1024)
@@ -15,7 +15,6 @@ BIG = b"<big>" + random.Random(6).randbytes(64 * 1024)
 
 def chunks(server):
     return server.get("/jsz").get("hw_chunks", {})
-
 
 
 async def put(nc, bucket, *names, data=DATA):

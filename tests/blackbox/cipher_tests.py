@@ -2,8 +2,8 @@
 import glob, hashlib, json, os, re, shutil, signal, subprocess, tempfile
 
 from run import test
-from server import HANG_S, Server, until
-from wire import Wire
+from lib.server import HANG_S, Server, until
+from lib.wire import Wire
 
 MARKER = b"MARKER-of-what-nobody-may-read"
 

@@ -5,12 +5,12 @@ import json
 import time
 
 from certificate_tests import authority
-from identity import Key, answer, b64, body, creds, enter
 from identity_tests import Operated, Web, comes_in
+from lib.identity import Key, answer, b64, body, creds, enter
+from lib.server import HANG_S, Server, free_port, until
+from lib.wire import Msg
 from process_tests import checked
 from run import test
-from server import HANG_S, Server, free_port, until
-from wire import Msg
 
 
 def with_folder(context, kind="full", more="", **options):

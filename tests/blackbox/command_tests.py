@@ -3,8 +3,8 @@
 import re
 import subprocess
 
+from lib.server import HANG_S
 from run import test
-from server import HANG_S
 
 
 def run(context, *words):

@@ -1,9 +1,14 @@
 """Configurations of nats-server that one server of its own can do."""
-import os, shutil, socket, tempfile, urllib.error
+import os
+import shutil
+import socket
+import tempfile
+import urllib.error
+
+from lib.server import HANG_S, Server, until
+from lib.wire import Wire
 from process_tests import checked
 from run import test
-from server import HANG_S, Server, until
-from wire import Wire
 
 
 @test(workers=(1, 2))

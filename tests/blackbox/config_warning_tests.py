@@ -5,10 +5,10 @@ import resource
 import subprocess
 import tempfile
 
+from lib.server import HANG_S, Server, until
+from lib.wire import Wire
 from process_tests import checked
 from run import test
-from server import HANG_S, Server, until
-from wire import Wire
 
 OWN = '{name: east, url: "nats://127.0.0.1:7222"}'
 

@@ -12,11 +12,11 @@ import subprocess
 import tempfile
 from datetime import datetime
 
-from certs import Certs
+from lib.certs import Certs
+from lib.server import HANG_S, Server
+from lib.web_wire import WebWire
+from lib.wire import Wire
 from run import test
-from server import HANG_S, Server
-from web_wire import WebWire
-from wire import Wire
 
 FILES = ["/"] + [f"/console/{name}" for name in ("main.js", "main.css", "icon.svg", "licences.txt")]
 UPGRADE = {

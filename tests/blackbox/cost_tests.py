@@ -2,10 +2,10 @@
 
 import json
 
-import mqtt_wire as mq
+from lib import mqtt_wire as mq
+from lib.server import Server
+from lib.wire import Wire
 from run import test
-from server import Server
-from wire import Wire
 
 
 def ask(wire, subject, **body):

@@ -1,8 +1,8 @@
 """Order, causality, queues, slow consumers, memory."""
 import json, os, socket, threading
 from run import test
-from server import HANG_S, Server, until
-from wire import Closed, Msg, Wire
+from lib.server import HANG_S, Server, until
+from lib.wire import Closed, Msg, Wire
 
 
 def rss_bytes(pid):

@@ -4,13 +4,13 @@ import json
 import socket
 import ssl
 
-from identity import Key
+from lib.identity import Key
+from lib.server import HANG_S, Server
+from lib.web_wire import WebWire, web_port
+from lib.wire import Wire
 from reload_tests import reload
 from run import test
-from server import HANG_S, Server
 from tls_tests import made, trusting
-from web_wire import WebWire, web_port
-from wire import Wire
 
 WEB = 'websocket { listen: "127.0.0.1:-1", no_tls: true, %s }\n'
 

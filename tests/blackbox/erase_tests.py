@@ -7,10 +7,10 @@ import shutil
 import subprocess
 import time
 
+from lib.server import Server, until
+from lib.space import SMALL, files_with, until_erased
+from lib.wire import Wire
 from run import test
-from server import Server, until
-from space import SMALL, files_with, until_erased
-from wire import Wire
 
 DONE = "erased messages are gone from the disk"
 

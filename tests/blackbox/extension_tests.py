@@ -1,11 +1,11 @@
 """The extensions (docs/reference/extensions.md), asked with nats-py."""
 import asyncio, base64, json, os, time
 from run import Skip, test
-from server import HANG_S, Server, until as until_now
-from wire import Wire
+from lib.server import HANG_S, Server, until as until_now
+from lib.wire import Wire
 
 try:
-    from patient import nats
+    from lib.patient import nats
     from nats.js.api import KeyValueConfig, ObjectStoreConfig, StreamConfig
     from nats.js.errors import APIError
 except ImportError:

@@ -5,13 +5,13 @@ import json
 import os
 import signal
 
-from identity import Key
 from identity_tests import Operated
+from lib.identity import Key
+from lib.server import HANG_S, Server, until
+from lib.wire import Msg, Wire
 from resolver_tests import conf_with, reload
 from run import test
-from server import HANG_S, Server, until
 from tls_tests import is_refused, made, trusting
-from wire import Msg, Wire
 
 
 def conf_of(server):

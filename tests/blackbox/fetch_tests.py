@@ -14,12 +14,12 @@ import tempfile
 import threading
 
 from certificate_tests import admits, authority
-from identity import Key
 from identity_tests import comes_in
-from responder import Responder
+from lib.identity import Key
+from lib.responder import Responder
+from lib.server import HANG_S, Server, free_port
+from lib.wire import Wire
 from run import Skip, test
-from server import HANG_S, Server, free_port
-from wire import Wire
 
 
 @contextlib.contextmanager

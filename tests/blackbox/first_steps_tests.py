@@ -2,13 +2,11 @@
 
 import json
 import re
-from pathlib import Path
 
+from lib.paths import ROOT
+from lib.server import Server
 from process_tests import checked
 from run import test
-from server import Server
-
-ROOT = Path(__file__).resolve().parents[2]
 
 
 @test()

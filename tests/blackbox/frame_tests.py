@@ -2,9 +2,9 @@
 import glob, json, os, random, struct, subprocess, time
 
 from run import test
-from server import Server, until
-from space import SMALL, SMALL_SPARES, until_below
-from wire import Msg, Wire
+from lib.server import Server, until
+from lib.space import SMALL, SMALL_SPARES, until_below
+from lib.wire import Msg, Wire
 
 COUNT = 24_000
 

@@ -8,12 +8,12 @@ import shutil
 import subprocess
 import urllib.error
 
-from archive import restore, snapshot
+from lib.archive import restore, snapshot
+from lib.server import Server, until
+from lib.volume import MIB, OUT_OF_SPACE, Bucket, another_program, volume
+from lib.wire import Wire
 from run import test
 from scrub_tests import SYSTEM, scrub
-from server import Server, until
-from volume import MIB, OUT_OF_SPACE, Bucket, another_program, volume
-from wire import Wire
 
 SIZE = 128 * MIB
 NO_LIMIT = "max_file_store: 10GB\n"

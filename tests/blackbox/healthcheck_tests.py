@@ -5,10 +5,10 @@ import signal
 import subprocess
 import tempfile
 
-from certs import Certs
+from lib.certs import Certs
+from lib.server import HANG_S, Server, free_port, until
+from lib.wire import Wire
 from run import Skip, test
-from server import HANG_S, Server, free_port, until
-from wire import Wire
 
 
 def healthcheck(context, *words):

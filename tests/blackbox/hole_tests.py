@@ -8,9 +8,9 @@ import urllib.error
 from pathlib import Path
 from unittest import mock
 
+from lib.server import HANG_S, Server, until
+from lib.wire import Wire
 from run import test
-from server import HANG_S, Server, until
-from wire import Wire
 
 PAGE = 4096
 OFFLINE = 10194

@@ -4,9 +4,10 @@ import resource
 import socket
 import urllib.error
 import urllib.request
+
+from lib.server import HANG_S, Server
+from lib.wire import Wire
 from run import test
-from server import HANG_S, Server
-from wire import Wire
 
 
 def open_socket(server):

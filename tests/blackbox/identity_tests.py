@@ -1,12 +1,22 @@
 """Keys and tokens instead of passwords."""
-import http.server, os, shutil, signal, socket, ssl, subprocess, tempfile, threading, time
+import http.server
+import os
+import shutil
+import signal
+import socket
+import ssl
+import subprocess
+import tempfile
+import threading
+import time
+
 from backup_tests import cli
-from certs import Certs
-from identity import Key, answer, body, creds, enter
+from lib.certs import Certs
+from lib.identity import Key, answer, body, creds, enter
+from lib.server import HANG_S, Server, free_port, until
+from lib.wire import Closed, Wire
 from process_tests import checked
 from run import test
-from server import HANG_S, Server, free_port, until
-from wire import Closed, Wire
 
 
 def comes_in(server, *args, **options):

@@ -8,9 +8,9 @@ import shutil
 import subprocess
 from pathlib import Path
 
+from lib.server import Server, until
+from lib.wire import Wire
 from run import test
-from server import Server, until
-from wire import Wire
 
 OFTEN = " checkpoint_bytes: 256KB\n"  # a checkpoint for each 1,024 messages
 NO_MOVES = " clean: false\n"  # which would make a file due for a merge

@@ -9,10 +9,10 @@ import subprocess
 from pathlib import Path
 
 from init_tests import ENV, ROOT, Folder, get
-from processes import Process
+from lib.processes import Process
+from lib.server import HANG_S, free_port, until
+from lib.wire import Wire
 from run import test
-from server import HANG_S, free_port, until
-from wire import Wire
 
 SECRETS = "app_password app_hash system_password system_hash route_password monitor_token s3_secret"
 OFFSITE = 'backup { to: "s3://offsite/a", access_key: id, secret_key: secret }\n'

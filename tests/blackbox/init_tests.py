@@ -12,14 +12,13 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from certs import Certs
-from patient import nats
-from processes import Process
+from lib.certs import Certs
+from lib.paths import ROOT
+from lib.patient import nats
+from lib.processes import Process
+from lib.server import HANG_S, Server, free_port, until
 from run import test
 
-from server import HANG_S, Server, free_port, until
-
-ROOT = Path(__file__).resolve().parents[2]
 ENV = {name: value for name, value in os.environ.items() if not name.startswith(("AWS_", "NATS_"))}
 AWS = {"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": 'a"b\\c$d'}
 

@@ -5,8 +5,8 @@ import socket
 import subprocess
 import tempfile
 
+from lib.server import Server
 from run import Skip, test
-from server import Server
 
 
 def said(*command, **options):

@@ -1,8 +1,8 @@
 """Jobs of a single server that may run only once."""
 
+from lib.server import HANG_S, Server
+from lib.wire import Msg, Wire
 from run import test
-from server import HANG_S, Server
-from wire import Msg, Wire
 
 JOBS = 20_000  # Many times what may wait for one commit.
 

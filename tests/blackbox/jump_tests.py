@@ -7,10 +7,10 @@ import subprocess
 from pathlib import Path
 
 from backup_tests import cli, genuine
+from lib.server import HANG_S, Server, until
+from lib.wire import Wire
 from origin_tests import create, error_of, stopped
 from run import test
-from server import HANG_S, Server, until
-from wire import Wire
 
 FAR = 10**14
 KEY = "holdwater.sequence_jump"

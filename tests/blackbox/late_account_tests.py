@@ -4,10 +4,10 @@ import base64
 import json
 import os
 
+from lib.server import Server, until
+from lib.wire import Msg
 from reload_tests import login, reload
 from run import test
-from server import Server, until
-from wire import Msg
 
 LONG_ACKS = "feature_flags { js_ack_fc_v2: true }\n"
 

@@ -1,10 +1,10 @@
 """Options of leafnode links: compression at a reload, isolation, the time for the first INFO."""
 
 from leafnode_tests import is_message, listen, port_of
+from lib.server import HANG_S, Server, free_port, until
+from lib.wire import Wire
 from reload_tests import reload
 from run import test
-from server import HANG_S, Server, free_port, until
-from wire import Wire
 
 
 def node(context, block):

@@ -1,10 +1,18 @@
 """Leafnodes, from the wire."""
-import contextlib, fcntl, json, select, socket, ssl, struct, termios
+import contextlib
+import fcntl
+import json
+import select
+import socket
+import ssl
+import struct
+import termios
+
 from backup_tests import genuine
+from lib.server import HANG_S, Server, free_port, until
+from lib.wire import Msg, Wire
 from run import test
-from server import HANG_S, Server, free_port, until
 from tls_tests import made
-from wire import Msg, Wire
 
 
 class Leaf:

@@ -1,8 +1,11 @@
 """Who gets in: secrets from the environment, hashes, and many who guess."""
-import os, subprocess, tempfile
+import os
+import subprocess
+import tempfile
+
+from lib.server import HANG_S, Server, free_port, until
+from lib.wire import Closed, Wire
 from run import test
-from server import HANG_S, Server, free_port, until
-from wire import Closed, Wire
 
 SECRET = "%s04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW"  # "secret"
 SLOW = "$2a$12$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW"

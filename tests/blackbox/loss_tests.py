@@ -6,11 +6,10 @@ import os
 import shutil
 import subprocess
 
+from lib.server import HANG_S, Server, until
+from lib.space import SMALL
+from lib.wire import Wire
 from run import test
-from space import SMALL
-from wire import Wire
-
-from server import HANG_S, Server, until
 
 KEY = ' key: "secret"\n'
 # Streams whose checkpoints name positions in different ways: config, count and size of the messages.

@@ -3,9 +3,9 @@ import base64
 import os
 import pathlib
 
+from lib.server import Server
+from lib.wire import Wire
 from run import test
-from server import Server
-from wire import Wire
 
 SMALL = " segment_bytes: 1M\n checkpoint_bytes: 1M\n"
 

@@ -3,11 +3,10 @@
 import re
 import subprocess
 import sys
-from pathlib import Path
 
+from lib.paths import ROOT
 from run import test
 
-ROOT = Path(__file__).resolve().parents[2]
 TABLE = re.compile(r"const Directive (\w+)\[\] = \{(.*?)\};", re.S)
 # A row is a macro or braces. Its names, "a|b", come first or after the type of its struct.
 ROW = re.compile(r'(?:[A-Z]\(|\{)\s*(?:\w+,\s*)?"([a-z0-9_|]+)"')

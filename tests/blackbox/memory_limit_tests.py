@@ -3,9 +3,9 @@
 import json
 import os
 
+from lib.server import Server
+from lib.wire import Wire
 from run import test
-from server import Server
-from wire import Wire
 
 LIMIT = 512 << 20
 

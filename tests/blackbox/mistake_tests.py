@@ -3,8 +3,8 @@
 import subprocess
 import tempfile
 
+from lib.server import Server
 from run import test
-from server import Server
 
 
 @test()

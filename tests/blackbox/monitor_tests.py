@@ -1,8 +1,8 @@
 """HTTP monitoring: the fields that tools read."""
 import json, os, re, socket, urllib.error, urllib.request
 from run import test
-from server import HANG_S, Server
-from wire import Wire
+from lib.server import HANG_S, Server
+from lib.wire import Wire
 
 
 @test(workers=(1, 4))

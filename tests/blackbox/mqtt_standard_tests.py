@@ -1,11 +1,11 @@
 """Rules of MQTT 3.1.1 about order, topics, passwords and what is sent again."""
 
-import mqtt_wire as mq
+from lib import mqtt_wire as mq
+from lib.mqtt_wire import MqttWire, device, mqtt_port
+from lib.server import until
+from lib.wire import Wire
 from mqtt_tests import broker, state
-from mqtt_wire import MqttWire, device, mqtt_port
 from run import test
-from server import until
-from wire import Wire
 
 BACKLOG = 40
 

@@ -9,16 +9,16 @@ import subprocess
 import tempfile
 import threading
 
-import mqtt_wire as mq
 import paho.mqtt.client as paho
 from backup_tests import genuine
-from certs import Certs
-from identity import Key, answer, body
-from mqtt_wire import MqttWire, Publish, connect_packet, device, mqtt_block, mqtt_port, publish_packet
+from lib import mqtt_wire as mq
+from lib.certs import Certs
+from lib.identity import Key, answer, body
+from lib.mqtt_wire import MqttWire, Publish, connect_packet, device, mqtt_block, mqtt_port, publish_packet
+from lib.server import HANG_S, Server, until
+from lib.wire import Msg, Wire
 from reload_tests import reload
 from run import test
-from server import HANG_S, Server, until
-from wire import Msg, Wire
 
 PATIENT = 'ack_wait: "1h"\n'
 HASH_OF_P = "$2a$04$abcdefghijklmnopqrstuudMegMbPN37MbpdEfAtP66w1z0RBCtLG"

@@ -6,9 +6,9 @@ import tempfile
 import urllib.error
 
 from leaf_option_tests import hub_block, node, remote_block
+from lib.server import Server, free_port, until
+from lib.wire import Wire
 from run import test
-from server import Server, free_port, until
-from wire import Wire
 
 
 def probe(server, query):

@@ -4,11 +4,11 @@ import os
 import ssl
 import tempfile
 
-from certs import Certs
-from responder import Responder
+from lib.certs import Certs
+from lib.responder import Responder
+from lib.server import Server, until
+from lib.wire import Wire
 from run import test
-from server import Server, until
-from wire import Wire
 
 
 @test()

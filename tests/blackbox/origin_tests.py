@@ -7,10 +7,10 @@ import shutil
 import subprocess
 
 from backup_tests import cli, genuine
+from lib.server import HANG_S, Server, free_port, until
+from lib.wire import Wire
 from restore_tests import back_up_and_delete
 from run import test
-from server import HANG_S, Server, free_port, until
-from wire import Wire
 
 
 def create(wire, name, **config):

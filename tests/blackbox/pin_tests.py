@@ -5,13 +5,13 @@ import select
 import socket
 import threading
 
-from mqtt_wire import MqttWire, mqtt_port
+from lib.mqtt_wire import MqttWire, mqtt_port
+from lib.server import HANG_S, Server, until
+from lib.web_wire import WebWire, web_port
+from lib.wire import Closed, Wire
 from reload_tests import reload
 from run import test
-from server import HANG_S, Server, until
 from tls_tests import made, trusting
-from web_wire import WebWire, web_port
-from wire import Closed, Wire
 
 LISTEN = 'listen: "127.0.0.1:-1"'
 PATIENT = 'authorization { timeout: "10m" }'

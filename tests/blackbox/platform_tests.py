@@ -8,13 +8,12 @@ import sys
 import tempfile
 from pathlib import Path
 
+from lib.paths import ROOT
 from run import Skip, test
-
-ROOT = Path(__file__).resolve().parents[2]
 
 ON_RAMFS = """
 import asyncio, sys, nats
-from server import HANG_S, Server
+from lib.server import HANG_S, Server
 
 async def put(port):
     client = await nats.connect(f"nats://127.0.0.1:{port}", connect_timeout=HANG_S)
@@ -31,7 +30,6 @@ APT_GET = """case "$*" in
 *--simulate*) echo "Remv cargo [0.66]" ;;
 *install*) echo "apt-get $*"; exit 1 ;;
 esac"""
-
 
 # Each command finds the lock taken twice.
 BUSY_APT_GET = """case "$*" in *--simulate*) exit ;; esac
@@ -117,6 +115,6 @@ def a_file_system_that_reports_no_size_holds_a_store(context):
         mounted = ["unshare", "--mount", "sh", "-c", 'mount -t ramfs none "$0" && "$@"', folder]
         if run(*mounted, "true").returncode:
             raise Skip("may not mount")
-        env = {**os.environ, "PYTHONPATH": str(ROOT / "tests/lib")}
+        env = {**os.environ, "PYTHONPATH": str(ROOT / "tests")}
         done = run(*mounted, sys.executable, "-c", ON_RAMFS, context.binary, folder, env=env)
         assert done.returncode == 0, done.stderr

@@ -3,11 +3,10 @@
 import os
 
 from index_tests import ENCRYPTED, NO_MOVES, SMALL_SEGMENTS, check, index_files, with_recycled_log
+from lib.server import Server
+from lib.wire import Wire
 from run import test
 from store_command_tests import run
-from wire import Wire
-
-from server import Server
 
 
 def restore_after(context, damage, lines=""):

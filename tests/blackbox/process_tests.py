@@ -1,9 +1,9 @@
 """Command line, files, signals, store directories."""
 import glob, json, os, shutil, signal, subprocess, tempfile, time
-from identity import Key
+from lib.identity import Key
 from run import test
-from server import HANG_S, Server, free_port, until
-from wire import Msg, Wire
+from lib.server import HANG_S, Server, free_port, until
+from lib.wire import Msg, Wire
 
 
 def command(context, *args, env=None, name=None):

@@ -6,10 +6,10 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from certs import Certs
+from lib.certs import Certs
+from lib.server import Server
+from lib.wire import Wire
 from run import test
-from server import Server
-from wire import Wire
 
 DOCS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "docs")
 

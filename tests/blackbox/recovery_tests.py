@@ -3,10 +3,10 @@ import glob, json, os, re, signal, socket, threading, time, urllib.error, urllib
 
 from late_account_tests import accounts, restart_with
 from reload_tests import login
-from processes import Process
+from lib.processes import Process
 from run import test
-from server import HANG_S, Server, free_port, until
-from wire import Wire
+from lib.server import HANG_S, Server, free_port, until
+from lib.wire import Wire
 
 MESSAGES = 500_000
 RECORD_HEADER_BYTES, RECORD_INDEX_AT = 40, 16

@@ -1,8 +1,11 @@
 """A reload applies all that can change while the server runs, and names the rest."""
-import json, re, signal
+import json
+import re
+import signal
+
+from lib.server import HANG_S, Server, until
+from lib.wire import Msg, Wire
 from run import test
-from server import HANG_S, Server, until
-from wire import Msg, Wire
 
 ACCOUNT = "  %s { jetstream { max_file: %s }, users: [ { user: %s, password: pw } ] }\n"
 

@@ -7,11 +7,11 @@ import signal
 import threading
 import time
 
-from identity import Key
 from identity_tests import Operated, Web, comes_in
+from lib.identity import Key
+from lib.server import HANG_S, Server, until
+from lib.wire import Msg
 from run import test
-from server import HANG_S, Server, until
-from wire import Msg
 
 REVOKED = {"revocations": {"*": 2**40}}
 

@@ -1,9 +1,9 @@
 """The memory for open requests to another account has a limit that can be raised."""
 
 from account_tests import accounts, message, service
+from lib.server import Server, until
 from reload_tests import login, reload
 from run import test
-from server import Server, until
 
 
 @test()

@@ -6,10 +6,9 @@ import re
 from pathlib import Path
 
 from init_tests import ENV, ROOT, Folder
-from processes import Process
+from lib.processes import Process
+from lib.server import HANG_S, free_port
 from run import test
-
-from server import HANG_S, free_port
 
 PAGE = (ROOT / "docs/operations/backup.md").read_text()
 OLD, NEW = ([f"127.0.{net}.{at}" for at in (1, 2, 3)] for net in (1, 2))

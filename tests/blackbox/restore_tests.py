@@ -5,11 +5,11 @@ import glob
 import subprocess
 import time
 
-import archive
 from backup_tests import cli, genuine, store_of
+from lib import archive
+from lib.server import HANG_S, Server, until
+from lib.wire import Wire
 from run import test
-from server import HANG_S, Server, until
-from wire import Wire
 
 CONFIG = {"name": "S", "subjects": ["s.>"], "allow_msg_ttl": True}
 

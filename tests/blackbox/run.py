@@ -5,9 +5,9 @@
 import argparse, os, sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "..", "lib"), HERE]
-import runner
-from runner import Skip  # noqa: F401
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+from lib import runner
+from lib.runner import Skip  # noqa: F401
 
 
 def test(heavy=False, workers=()):

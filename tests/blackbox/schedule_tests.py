@@ -1,8 +1,8 @@
 """Schedules, counters and traces over restarts, kills and workers."""
 import datetime, json, time
 from run import test
-from server import Server, until
-from wire import Wire
+from lib.server import Server, until
+from lib.wire import Wire
 
 
 def in_seconds(seconds):

@@ -2,8 +2,8 @@
 import base64, contextlib, glob, json, os, subprocess
 
 from run import test
-from server import Server, until
-from wire import Msg, Wire
+from lib.server import Server, until
+from lib.wire import Msg, Wire
 
 SYSTEM = "accounts { $SYS { users: [ {user: admin, password: pw} ] } }\n"
 ADMIN = {"user": "admin", "pass": "pw"}

@@ -2,9 +2,9 @@
 import json, os, subprocess, tempfile
 
 from run import Skip, test
-from server import Server, until
-from space import SMALL, SMALL_SPARES, log_bytes, until_below
-from wire import Msg, Wire
+from lib.server import Server, until
+from lib.space import SMALL, SMALL_SPARES, log_bytes, until_below
+from lib.wire import Msg, Wire
 
 @test(workers=(1, 2))
 def a_work_queue_that_was_consumed_leaves_almost_nothing(context, conf=""):

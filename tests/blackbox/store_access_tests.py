@@ -10,11 +10,10 @@ import tempfile
 from pathlib import Path
 
 from backup_tests import genuine
+from lib.server import HANG_S, Server, until
+from lib.space import SMALL
+from lib.wire import Wire
 from run import Skip, test
-from space import SMALL
-from wire import Wire
-
-from server import HANG_S, Server, until
 
 NOBODY = 65534
 IS_ROOT = os.geteuid() == 0

@@ -6,10 +6,9 @@ import signal
 import subprocess
 from contextlib import contextmanager
 
+from lib.server import HANG_S, Server
+from lib.wire import Wire
 from run import test
-from wire import Wire
-
-from server import HANG_S, Server
 
 
 def run(server, *words, code=0, file_bytes=None):

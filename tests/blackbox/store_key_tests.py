@@ -1,9 +1,8 @@
 """The file with a store's key, after it has been through a note or an editor."""
 
 from init_tests import Folder
+from lib.server import Server
 from run import test
-
-from server import Server
 
 OF_INIT = "0123456789abcdef" * 4
 

@@ -11,11 +11,11 @@ import tarfile
 import tempfile
 
 from backup_tests import command, fill, genuine, give_up, is_given_up_kept, raise_first_seq, same, span, until, view
+from lib.server import HANG_S, Server
+from lib.server import until as until_now
+from lib.wire import Wire
 from recovery_tests import free_port, health, launch
 from run import Skip, test
-from server import HANG_S, Server
-from server import until as until_now
-from wire import Wire
 
 
 def files_of(folder):

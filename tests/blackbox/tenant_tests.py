@@ -5,12 +5,12 @@ import json
 import threading
 
 from account_tests import accounts, message, service, stream
-from identity import Key, answer, body, enter
 from identity_tests import Operated, Web
+from lib.identity import Key, answer, body, enter
+from lib.server import Server, until
+from lib.wire import Closed, Wire
 from reload_tests import login, reload
 from run import test
-from server import Server, until
-from wire import Closed, Wire
 
 NEXT, GET = "$JS.API.CONSUMER.MSG.NEXT.S.C", "$JS.API.DIRECT.GET.S.orders.none"
 READER = f"""

@@ -11,13 +11,13 @@ import subprocess
 import tempfile
 import urllib.request
 
-from certs import Certs
+from lib.certs import Certs
+from lib.responder import Responder
+from lib.server import HANG_S, Server, until
+from lib.web_wire import WebWire, web_port
+from lib.wire import Closed, Msg, Wire
 from reload_tests import reload
-from responder import Responder
 from run import test
-from server import HANG_S, Server, until
-from web_wire import WebWire, web_port
-from wire import Closed, Msg, Wire
 
 
 @contextlib.contextmanager

@@ -7,12 +7,11 @@ import subprocess
 from contextlib import contextmanager
 from pathlib import Path
 
-from archive import crc32c
 from check_tests import check, content
+from lib.archive import crc32c
+from lib.server import HANG_S, Server
+from lib.wire import Wire
 from run import test
-from wire import Wire
-
-from server import HANG_S, Server
 
 XXH3 = ctypes.CDLL("libxxhash.so.0").XXH3_64bits
 XXH3.argtypes, XXH3.restype = (ctypes.c_char_p, ctypes.c_size_t), ctypes.c_uint64

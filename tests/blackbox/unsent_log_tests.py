@@ -9,10 +9,10 @@ import tempfile
 from pathlib import Path
 
 from backup_schedule_tests import NEVER, back_up, reload, serve
+from lib.server import until
+from lib.volume import MIB, Bucket, volume
+from lib.wire import Wire
 from run import test
-from server import until
-from volume import MIB, Bucket, volume
-from wire import Wire
 
 KEYS = 48
 

@@ -1,8 +1,8 @@
 """Uploads of objects that break off."""
 
+from lib.server import Server, until
+from lib.wire import Wire
 from run import test
-from server import Server, until
-from wire import Wire
 
 
 @test()

@@ -1,10 +1,9 @@
 """WebSockets: the same protocol in frames, with and without compression, and who may come in."""
 import contextlib, os, re, socket, subprocess, zlib
 from run import test
-from server import HANG_S, Server, until
-from web_wire import WebWire, web_port
-from wire import Closed, Wire
-
+from lib.server import HANG_S, Server, until
+from lib.web_wire import WebWire, web_port
+from lib.wire import Closed, Wire
 
 CONF = 'websocket { listen: "127.0.0.1:-1", no_tls: true, compression: true, headers: {X-Extra: "yes"} }\n'
 

@@ -14,12 +14,12 @@ import time
 import traceback
 from pathlib import Path
 
-sys.path[1:1] = [str(Path(__file__).resolve().parent.with_name(name)) for name in ("lib", "faults", "cluster")]
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from lib.network import INSIDE, enter_namespaces
+from lib.results import Results, add_options
+from lib.server import until
 from nemesis import FAULTS, strike
-from network import INSIDE, enter_namespaces
 from nodes import Node, Nodes
-from results import Results, add_options
-from server import until
 from workloads import Bucket, Clients, Ledger, Queue, header
 
 NAME = "nothing acknowledged is lost"

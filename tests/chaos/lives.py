@@ -14,15 +14,14 @@ import traceback
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path[1:1] = [str(ROOT / "tests" / name) for name in ("lib", "faults", "cluster")]
-import processes
-import runner
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from lib import processes, runner
+from lib.network import INSIDE, enter_namespaces, isolate
 from life import volume
 from life.events import EVENTS
 from life.life import Life
 from life.plan import FIXED, SETTINGS, plan_of, spell
 from life.releases import CURRENT, STOPOVER, has
-from network import INSIDE, enter_namespaces, isolate
 
 
 def live(options, plan, obstacle):

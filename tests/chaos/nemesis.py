@@ -5,9 +5,9 @@ majority is well they must come. The round ends with Nodes.heal."""
 import shutil
 import signal
 
-from layer import DURABLE, SYNC, TORN, WAIT, WRITE
+from lib.layer import DURABLE, SYNC, TORN, WAIT, WRITE
+from lib.server import until
 from nodes import Node
-from server import until
 
 FAULTS, LOCAL_FAULTS = {}, []
 

@@ -6,11 +6,11 @@ import signal
 import urllib.error
 from pathlib import Path
 
-from layer import FaultyServer
-from network import Machine, Network
-from rig import ACCOUNTS, ask
-from server import until
-from wire import Wire
+from lib.cluster.rig import ACCOUNTS, ask
+from lib.layer import FaultyServer
+from lib.network import Machine, Network
+from lib.server import until
+from lib.wire import Wire
 
 
 class Node(FaultyServer):

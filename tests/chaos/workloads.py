@@ -13,7 +13,7 @@ import time
 import traceback
 from pathlib import Path
 
-from wire import Closed
+from lib.wire import Closed
 
 ANSWER_S = 0.7  # then a client gives up, and the outcome is unknown
 WRONG_SEQUENCE, NOT_FOUND = 10071, 10037

@@ -6,14 +6,14 @@ import itertools
 import json
 import threading
 
-from identity import Key, enter
+from lib.cluster.replicas import create_filled, lead_from, messages_of, until_on, wipe
+from lib.cluster.rig import Cluster, ask, healthy_cluster, store
+from lib.identity import Key, enter
+from lib.patient import nats
+from lib.server import Server, free_port, until
+from lib.wire import Closed, Wire
 from message_tests import add_leafnode_ports, end, is_known, settle, take
-from patient import nats
-from replicas import create_filled, lead_from, messages_of, until_on, wipe
-from rig import Cluster, ask, healthy_cluster, store
 from run import test
-from server import Server, free_port, until
-from wire import Closed, Wire
 
 ACCOUNTS = """
 accounts {

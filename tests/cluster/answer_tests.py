@@ -3,10 +3,10 @@
 import json
 import signal
 
-from replicas import configure, error_of
-from rig import ask, healthy_cluster, store
+from lib.cluster.replicas import configure, error_of
+from lib.cluster.rig import ask, healthy_cluster, store
+from lib.server import until
 from run import test
-from server import until
 
 
 def create_consumer(wire, stream, name, **config):

@@ -6,19 +6,19 @@ from pathlib import Path
 
 from backup_tests import back_up
 from failover_tests import IN_WEST, fail_over, until_copied
-from identity import Key, creds, enter
+from lib.cluster.regions import SuperCluster
+from lib.cluster.replicated import create, lead
+from lib.cluster.rig import Cluster, ask, healthy_cluster, hold_port, store
+from lib.cluster.stored_keys import key, until_level
+from lib.identity import Key, creds, enter
+from lib.mqtt_wire import device, mqtt_block
+from lib.server import Server, until
+from lib.wire import Wire
 from line_tests import put_behind
-from mqtt_wire import device, mqtt_block
 from older_peer_tests import OlderLine
-from regions import SuperCluster
-from replicated import create, lead
-from rig import Cluster, ask, healthy_cluster, hold_port, store
 from run import test
-from server import Server, until
-from stored_keys import key, until_level
 from stream_restore_tests import restore
 from undo_tests import cluster_with_bucket, logged
-from wire import Wire
 
 AUDIT = {"holdwater.audit": "true"}
 FORGED = {"HW-Author": "boss"}

@@ -8,11 +8,11 @@ import tempfile
 import time
 from pathlib import Path
 
-from replicas import administer, create_filled, messages_of, until_on, wipe
-from rig import ACCOUNTS, SYSTEM, healthy_cluster, store
+from lib.cluster.replicas import administer, create_filled, messages_of, until_on, wipe
+from lib.cluster.rig import ACCOUNTS, SYSTEM, healthy_cluster, store
+from lib.server import HANG_S, Server, until
+from lib.wire import Wire
 from run import test
-from server import HANG_S, Server, until
-from wire import Wire
 
 
 def tool(member, *words, code=0):

@@ -9,12 +9,12 @@ import subprocess
 import tempfile
 from pathlib import Path
 
+from lib.cluster.replicas import create_filled, lead_from, messages_of, until_on, wipe
+from lib.cluster.rig import ACCOUNTS, SYSTEM, ask, healthy_cluster, store
+from lib.server import Server, until
+from lib.wire import Wire
 from repair_command_tests import repair
-from replicas import create_filled, lead_from, messages_of, until_on, wipe
-from rig import ACCOUNTS, SYSTEM, ask, healthy_cluster, store
 from run import test
-from server import Server, until
-from wire import Wire
 
 
 def tool(context, *words, code=0):

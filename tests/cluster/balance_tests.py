@@ -7,12 +7,12 @@ import subprocess
 
 from failover_tests import interrupt_at
 from healing_tests import groups
-from replicas import administer, as_operator, configure, create_filled, messages_of, until_on, writing
-from replicated import publish_many
-from rig import SYSTEM, healthy_cluster
+from lib.cluster.replicas import administer, as_operator, configure, create_filled, messages_of, until_on, writing
+from lib.cluster.replicated import publish_many
+from lib.cluster.rig import SYSTEM, healthy_cluster
+from lib.server import HANG_S, until
 from room_tests import refusal
 from run import test
-from server import HANG_S, until
 
 STREAMS = int(os.environ.get("BALANCE_STREAMS", "30"))
 

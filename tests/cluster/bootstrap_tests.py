@@ -6,13 +6,13 @@ import shutil
 import subprocess
 import tempfile
 
-from certs import Certs
 from deployment import Deployment, has_mount_namespaces
+from lib.certs import Certs
+from lib.cluster.replicas import administer, configure, create_filled, error_of, messages_of, until_meta, until_on, wipe
+from lib.cluster.rig import ACCOUNTS, Cluster, healthy_cluster, store
+from lib.server import until
 from repair_command_tests import repair
-from replicas import administer, configure, create_filled, error_of, messages_of, until_meta, until_on, wipe
-from rig import ACCOUNTS, Cluster, healthy_cluster, store
 from run import Skip, test
-from server import until
 
 
 @contextlib.contextmanager

@@ -4,11 +4,11 @@ import contextlib
 import socket
 import threading
 
-from line import Line
-from replicated import call, lead, publish
-from rig import Cluster, hold_port
+from lib.cluster.replicated import call, lead, publish
+from lib.cluster.rig import Cluster, hold_port
+from lib.line import Line
+from lib.server import until
 from run import test
-from server import until
 
 
 class BreakableLine(Line):

@@ -4,10 +4,10 @@ import contextlib
 import json
 import signal
 
-from replicas import administer, configure, create_filled, error_of, lead_from, messages_of, until_on, wipe
-from rig import ACCOUNTS, Cluster, ask, healthy_cluster, store
+from lib.cluster.replicas import administer, configure, create_filled, error_of, lead_from, messages_of, until_on, wipe
+from lib.cluster.rig import ACCOUNTS, Cluster, ask, healthy_cluster, store
+from lib.server import until
 from run import test
-from server import until
 
 B = {"user": "b", "pass": "b"}
 

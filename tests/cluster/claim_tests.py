@@ -3,11 +3,11 @@
 import json
 import re
 
-from replicas import create_filled, lead_from, messages_of
-from replicated import publish_many
-from rig import ask, healthy_cluster
+from lib.cluster.replicas import create_filled, lead_from, messages_of
+from lib.cluster.replicated import publish_many
+from lib.cluster.rig import ask, healthy_cluster
+from lib.server import until
 from run import test
-from server import until
 
 
 @test(only_ours=True)

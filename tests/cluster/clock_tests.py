@@ -1,14 +1,14 @@
 """Streams go by the time of the cluster when the clock of one server is wrong."""
 
-from clocks import give_clock, set_clock
+from lib.cluster.clocks import give_clock, set_clock
+from lib.cluster.regions import SuperCluster
+from lib.cluster.replicas import configure
+from lib.cluster.replicated import call, create, lead, publish
+from lib.cluster.rig import Cluster, ask, store
+from lib.server import until
 from monitor_tests import gauges
 from read_replica_tests import KEY, until_current
-from regions import SuperCluster
-from replicas import configure
-from replicated import call, create, lead, publish
-from rig import Cluster, ask, store
 from run import Skip, test
-from server import until
 
 DAY_S = 24 * 3600
 

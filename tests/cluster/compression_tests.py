@@ -3,12 +3,12 @@
 import json
 import os
 
-from line import Line
+from lib.cluster.rig import Cluster, hold_port
+from lib.line import Line
+from lib.server import until
+from lib.wire import Msg
 from line_tests import put_behind
-from rig import Cluster, hold_port
 from run import test
-from server import until
-from wire import Msg
 
 ORDERS = json.dumps([{"order": n, "state": "shipped", "items": [n % 7] * 5} for n in range(4000)]).encode()
 

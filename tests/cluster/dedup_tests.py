@@ -3,12 +3,12 @@
 import os
 
 from erase_tests import back_up, restore
-from patient import nats
-from replicas import configure, until_on
-from replicated import lead, three
-from rig import healthy_cluster
+from lib.cluster.replicas import configure, until_on
+from lib.cluster.replicated import lead, three
+from lib.cluster.rig import healthy_cluster
+from lib.patient import nats
+from lib.server import until
 from run import test
-from server import until
 
 CHUNK = 128 * 1024
 

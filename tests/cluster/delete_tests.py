@@ -2,8 +2,8 @@
 
 import signal
 
-from replicas import configure, create_filled, lead_catalog_from
-from rig import ask, healthy_cluster, store
+from lib.cluster.replicas import configure, create_filled, lead_catalog_from
+from lib.cluster.rig import ask, healthy_cluster, store
 from run import test
 
 

@@ -7,10 +7,10 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from identity import Key, enter
-from line import Line
-from rig import ACCOUNTS, SYSTEM, Cluster, Member
-from server import until
+from lib.cluster.rig import ACCOUNTS, SYSTEM, Cluster, Member
+from lib.identity import Key, enter
+from lib.line import Line
+from lib.server import until
 
 LOGINS = ("passwords", "jwt")
 ROUTE_FORMS = ("all addresses", "other addresses", "seed server", "headless name", "load balancer")

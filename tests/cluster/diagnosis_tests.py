@@ -7,12 +7,12 @@ import signal
 import urllib.request
 from pathlib import Path
 
+from lib.cluster.regions import SuperCluster
+from lib.cluster.replicas import as_operator, lead_catalog_from, lead_from
+from lib.cluster.rig import ACCOUNTS, SYSTEM, ask, healthy_cluster, store
+from lib.server import until
 from monitor_tests import gauges, make_stream
-from regions import SuperCluster
-from replicas import as_operator, lead_catalog_from, lead_from
-from rig import ACCOUNTS, SYSTEM, ask, healthy_cluster, store
 from run import test
-from server import until
 
 ON_N3 = {"num_replicas": 1, "placement": {"tags": ["on:n3"]}}
 

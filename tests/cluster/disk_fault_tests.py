@@ -7,13 +7,13 @@ import json
 import os
 import struct
 
-from clocks import give_clock
 from heal_tests import numbered, places_of
-from layer import ERROR, FOREVER, HEAD, READ, RULE, SECTOR, SYNC, WRITE
-from replicated import contents, create, lead, publish, publish_many, three
-from rig import ACCOUNTS, Cluster
+from lib.cluster.clocks import give_clock
+from lib.cluster.replicated import contents, create, lead, publish, publish_many, three
+from lib.cluster.rig import ACCOUNTS, Cluster
+from lib.layer import ERROR, FOREVER, HEAD, READ, RULE, SECTOR, SYNC, WRITE
+from lib.server import until
 from run import Skip, test
-from server import until
 
 IS_FULL_AT = 12  # in the control file
 

@@ -4,10 +4,10 @@ import os
 import shutil
 import subprocess
 
-from replicated import call, contents, create, lead, outrun_logs, publish, publish_many, three
+from lib.cluster.replicated import call, contents, create, lead, outrun_logs, publish, publish_many, three
+from lib.server import until
+from lib.space import files_with, until_erased
 from run import test
-from server import until
-from space import files_with, until_erased
 
 STORE = "segment_bytes: 1MB"
 DONE = "erased messages are gone from the disk"

@@ -3,11 +3,11 @@
 import contextlib
 import json
 
+from lib.cluster.rig import ask, hold_port
+from lib.server import Server, until
+from lib.wire import Wire
 from mixed_tests import mixed_cluster
-from rig import ask, hold_port
 from run import Skip, test
-from server import Server, until
-from wire import Wire
 
 PEEK = {"Nats-Expected-Last-Subject-Sequence": "999", "HW-Want-Current": "value"}
 ALL = {"keys", "object", "as_of", "current", "reset", "touch", "txn"}

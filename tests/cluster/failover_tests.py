@@ -14,15 +14,15 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import boto3
-import replicated
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
-from regions import SuperCluster
-from replicas import administer, configure, create_filled, messages_of, until_on, wipe
-from rig import ask, store
+from lib.cluster import replicated
+from lib.cluster.regions import SuperCluster
+from lib.cluster.replicas import administer, configure, create_filled, messages_of, until_on, wipe
+from lib.cluster.rig import ask, store
+from lib.cluster.stored_keys import add_s3_port
+from lib.server import HANG_S, until
 from run import test
-from server import HANG_S, until
-from stored_keys import add_s3_port
 from watcher_tests import PROGRAMS, running
 
 STREAMS = int(os.environ.get("FAILOVER_STREAMS", "3"))

@@ -1,10 +1,10 @@
 """Requests for a meta leader that is in another region, and cannot answer."""
 
-from regions import SuperCluster
-from replicas import configure, error_of, lead_catalog_from
-from rig import ask
+from lib.cluster.regions import SuperCluster
+from lib.cluster.replicas import configure, error_of, lead_catalog_from
+from lib.cluster.rig import ask
+from lib.server import until
 from run import test
-from server import until
 
 
 @test(only_ours=True)

@@ -5,9 +5,9 @@ import os
 import re
 import threading
 
-from replicated import call, contents, create, fetch, generation, lead, outrun_logs, publish, publish_many, three
+from lib.cluster.replicated import call, contents, create, fetch, generation, lead, outrun_logs, publish, publish_many, three
+from lib.server import until
 from run import test
-from server import until
 
 
 def fills(member):

@@ -14,20 +14,20 @@ import time
 from pathlib import Path
 
 from backup_repository_tests import filled_cluster, tool
-from certs import Certs
-from clocks import give_clock, set_clock
 from disk_fault_tests import set_failing
-from memory_limit import BUCKET, SMALL_SEGMENTS, publish_all, puts, set_limit
-from replicas import as_operator, configure, create_filled, lead_from, wipe
-from rig import ACCOUNTS, Cluster, ask, store
+from lib.certs import Certs
+from lib.cluster.clocks import give_clock, set_clock
+from lib.cluster.replicas import as_operator, configure, create_filled, lead_from, wipe
+from lib.cluster.rig import ACCOUNTS, Cluster, ask, store
+from lib.memory_limit import BUCKET, SMALL_SEGMENTS, publish_all, puts, set_limit
+from lib.paths import ROOT
+from lib.runner import Skip
+from lib.server import HANG_S, Server, until
+from lib.volume import MIB, occupy, volume
+from lib.wire import Wire
 from run import test
-from runner import Skip
-from server import HANG_S, Server, until
 from status_tests import counted, listed, until_found, until_reported, until_shown
-from volume import MIB, occupy, volume
-from wire import Wire
 
-ROOT = Path(__file__).parents[2]
 ROOM = f"max_mem: 100MB, max_file: 1GB, {SMALL_SEGMENTS}"
 LIMITED = ACCOUNTS.replace("  SYS {", "  B { jetstream: { max_file: 300000 }, users: [{user: b, password: b}] }\n  SYS {")
 ON_N3 = ["on:n3"]

@@ -3,13 +3,13 @@
 import contextlib
 import itertools
 
-from clocks import give_clock
 from handoff_tests import delay_syncs
-from replicated import call, create, lead
-from rig import ACCOUNTS, Cluster
+from lib.cluster.clocks import give_clock
+from lib.cluster.replicated import call, create, lead
+from lib.cluster.rig import ACCOUNTS, Cluster
+from lib.server import until
+from lib.volume import MIB, OUT_OF_SPACE, Bucket, TransactionBucket, another_program, volume
 from run import Skip, test
-from server import until
-from volume import MIB, OUT_OF_SPACE, Bucket, TransactionBucket, another_program, volume
 
 SIZE, VALUE = 96 * MIB, 100_000
 NO_LIMIT = "max_file_store: 10GB"

@@ -8,14 +8,14 @@ import re
 import socket
 import tempfile
 
-from certs import Certs
 from gateway_tests import counts_of, subscriber
+from lib.certs import Certs
+from lib.cluster.regions import SuperCluster
+from lib.responder import Responder
+from lib.server import HANG_S, Server, until
+from lib.wire import Wire
 from member_tests import HASH_OF_RIGHT
-from regions import SuperCluster
-from responder import Responder
 from run import Skip, test
-from server import HANG_S, Server, until
-from wire import Wire
 
 GATEWAY_LOGIN = "authorization { user: gw, password: gw-secret }"
 ROUTE_LOGIN = "authorization { user: route, password: route-secret }"

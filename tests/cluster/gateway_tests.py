@@ -6,12 +6,12 @@ import json
 import os
 import signal
 
-from line import Line
-from regions import SuperCluster
-from rig import SYSTEM, ask, store
+from lib.cluster.regions import SuperCluster
+from lib.cluster.rig import SYSTEM, ask, store
+from lib.line import Line
+from lib.server import Server, until
+from lib.wire import Msg, Wire
 from run import test
-from server import Server, until
-from wire import Msg, Wire
 
 MARKS = itertools.count()
 

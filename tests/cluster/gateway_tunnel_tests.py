@@ -8,16 +8,16 @@ import signal
 import ssl
 import tempfile
 
-from certs import Certs
 from diagnosis_tests import metrics
 from gateway_access_tests import GATEWAY_LOGIN, ROUTE_LOGIN, greet
 from gateway_tests import counts_of, settle, subscriber
-from line import Line
+from lib.certs import Certs
+from lib.cluster.regions import SuperCluster
+from lib.cluster.rig import SYSTEM, ask, hold_port, store
+from lib.line import Line
+from lib.server import until
 from member_tests import HASH_OF_RIGHT
-from regions import SuperCluster
-from rig import SYSTEM, ask, hold_port, store
 from run import test
-from server import until
 
 
 @contextlib.contextmanager

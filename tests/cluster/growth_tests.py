@@ -8,12 +8,12 @@ import itertools
 import json
 import select
 
-import replicated
-from memory_limit import FULL, LIMIT, SMALL_SEGMENTS, peak, set_limit
-from rig import Cluster, ask
+from lib.cluster import replicated
+from lib.cluster.rig import Cluster, ask
+from lib.memory_limit import FULL, LIMIT, SMALL_SEGMENTS, peak, set_limit
+from lib.server import until
+from lib.wire import Closed, Wire
 from run import test
-from server import until
-from wire import Closed, Wire
 
 HOUR = 3600 * 10**9
 MIB = 1 << 20

@@ -6,15 +6,15 @@ import json
 import os
 import signal
 
-from clocks import give_clock
-from layer import FOREVER, HEAD, RULE, SYNC, WAIT
-from mqtt_wire import device, publish_packet
-from regions import SuperCluster
-from replicas import configure, lead_catalog_from, lead_from
-from rig import ACCOUNTS, Cluster, ask, store
+from lib.cluster.clocks import give_clock
+from lib.cluster.regions import SuperCluster
+from lib.cluster.replicas import configure, lead_catalog_from, lead_from
+from lib.cluster.rig import ACCOUNTS, Cluster, ask, store
+from lib.layer import FOREVER, HEAD, RULE, SYNC, WAIT
+from lib.mqtt_wire import device, publish_packet
+from lib.server import HANG_S, Server, until
+from lib.wire import Wire
 from run import Skip, test
-from server import HANG_S, Server, until
-from wire import Wire
 
 CONF = """workers: 2
 mqtt { listen: "127.0.0.1:-1" }

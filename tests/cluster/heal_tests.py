@@ -6,10 +6,10 @@ import re
 import shutil
 import subprocess
 
-import archive
-from replicated import call, contents, create, fetch, lead, outrun_logs, publish, publish_many, store_of, three
+from lib import archive
+from lib.cluster.replicated import call, contents, create, fetch, lead, outrun_logs, publish, publish_many, store_of, three
+from lib.server import until
 from run import test
-from server import until
 from stream_tests import leader_of
 
 

@@ -3,9 +3,8 @@
 import re
 from collections import Counter
 
-from read_replica_tests import IN_WEST, until_current
-from regions import SuperCluster
-from replicas import (
+from lib.cluster.regions import SuperCluster
+from lib.cluster.replicas import (
     administer,
     as_operator,
     configure,
@@ -18,10 +17,11 @@ from replicas import (
     until_on,
     writing,
 )
-from rig import SYSTEM, ask, healthy_cluster
+from lib.cluster.rig import SYSTEM, ask, healthy_cluster
+from lib.server import until
+from read_replica_tests import IN_WEST, until_current
 from room_tests import fill, refusal, until_counted
 from run import test
-from server import until
 
 
 def groups(wire):

@@ -5,10 +5,10 @@ import signal
 import socket
 
 from deployment import Deployment
-from replicas import administer, configure, create_filled, messages_of, until_on, wipe
-from rig import ask, healthy_cluster, store
+from lib.cluster.replicas import administer, configure, create_filled, messages_of, until_on, wipe
+from lib.cluster.rig import ask, healthy_cluster, store
+from lib.server import until
 from run import test
-from server import until
 
 SETTLED = "?js-settled=true"
 

@@ -7,11 +7,11 @@ import signal
 import subprocess
 
 from diagnosis_tests import metrics, view
+from lib.cluster.replicas import as_operator, configure, lead_catalog_from, lead_from, wipe
+from lib.cluster.rig import ask, healthy_cluster, store
+from lib.server import until
 from monitor_tests import gauges
-from replicas import as_operator, configure, lead_catalog_from, lead_from, wipe
-from rig import ask, healthy_cluster, store
 from run import test
-from server import until
 from status_tests import until_found
 
 BOTH = {"ops": [{"stream": name, "subject": name, "text": "1"} for name in ("FIRST", "SECOND")]}

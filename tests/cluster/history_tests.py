@@ -7,11 +7,11 @@ from pathlib import Path
 
 from backup_repository_tests import as_admin, filled_cluster, tool
 from failover_tests import IN_WEST, fail_over, until_copied, until_unreachable
-from regions import SuperCluster
-from replicas import administer, create_filled, messages_of, wipe
-from rig import Cluster, store
+from lib.cluster.regions import SuperCluster
+from lib.cluster.replicas import administer, create_filled, messages_of, wipe
+from lib.cluster.rig import Cluster, store
+from lib.server import HANG_S, until
 from run import test
-from server import HANG_S, until
 from status_tests import until_found
 
 

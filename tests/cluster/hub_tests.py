@@ -6,13 +6,13 @@ import socket
 import threading
 
 from account_tests import leafnode
+from lib.cluster.replicas import configure, create_filled, lead_from, messages_of, until_on
+from lib.cluster.rig import Cluster, ask, hold_port, store
+from lib.server import Server, until
+from lib.wire import Wire
 from message_tests import add_leafnode_ports
-from replicas import configure, create_filled, lead_from, messages_of, until_on
-from rig import Cluster, ask, hold_port, store
 from run import test
 from scale_tests import add_consumer
-from server import Server, until
-from wire import Wire
 
 ACCOUNTS = """accounts {
   A { jetstream: enabled, users: [{user: a, password: a}], imports: [{service: {account: B, subject: theirs}}] }

@@ -3,11 +3,11 @@
 import tempfile
 
 from backup_tests import back_up, filled_cluster, tool
-from replicas import administer, configure, create_filled, lead_from, until_on, wipe
-from rig import ACCOUNTS, store
+from lib.cluster.replicas import administer, configure, create_filled, lead_from, until_on, wipe
+from lib.cluster.rig import ACCOUNTS, store
+from lib.server import Server, until
+from lib.wire import Wire
 from run import test
-from server import Server, until
-from wire import Wire
 
 FAR = 10**14
 

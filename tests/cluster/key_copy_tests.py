@@ -3,10 +3,10 @@
 import base64
 import itertools
 
-from rig import ask, healthy_cluster, store
+from lib.cluster.rig import ask, healthy_cluster, store
+from lib.cluster.stored_keys import key, log_in, until_level
+from lib.server import until
 from run import test
-from server import until
-from stored_keys import key, log_in, until_level
 
 ROLLUP = {"Nats-Rollup": "all"}
 END_SCHEDULE = {"Nats-Scheduler": "copy.theirs", "Nats-Schedule-Next": "purge"}

@@ -5,16 +5,17 @@ import sys
 from pathlib import Path
 
 from failover_tests import fail_over, until_copied, until_unreachable
-from key_application import ROOT, WITHOUT_QUORUM, run_application
-from mqtt_wire import MqttWire, device, mqtt_block, mqtt_port
-from regions import SuperCluster
-from replicas import administer, as_operator
-from rig import ask, healthy_cluster, store
+from lib.cluster.key_application import WITHOUT_QUORUM, run_application
+from lib.cluster.regions import SuperCluster
+from lib.cluster.replicas import administer, as_operator
+from lib.cluster.rig import ask, healthy_cluster, store
+from lib.cluster.stored_keys import add_s3_port, assert_keys, assert_logins, credentials, key, log_in, run_key, try_login, until_level, verdict
+from lib.mqtt_wire import MqttWire, device, mqtt_block, mqtt_port
+from lib.paths import ROOT
+from lib.server import until
+from lib.web_wire import WebWire, web_port
 from run import test
-from server import until
 from stored_key_tests import SYSTEM, with_s3
-from stored_keys import add_s3_port, assert_keys, assert_logins, credentials, key, log_in, run_key, try_login, until_level, verdict
-from web_wire import WebWire, web_port
 
 REVOKED, EXPIRED = "-ERR 'User Authentication Revoked'", "-ERR 'User Authentication Expired'"
 

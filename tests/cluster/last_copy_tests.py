@@ -8,14 +8,14 @@ import subprocess
 from pathlib import Path
 
 from erase_tests import tool
-from line import Line
+from lib.cluster.replicas import create_filled
+from lib.cluster.replicated import call, contents, create, lead, messages_of, publish, store_of, three
+from lib.cluster.rig import Cluster, healthy_cluster, hold_port
+from lib.line import Line
+from lib.server import HANG_S, Server, until
+from lib.wire import Wire
 from line_tests import put_behind
-from replicas import create_filled
-from replicated import call, contents, create, lead, messages_of, publish, store_of, three
-from rig import Cluster, healthy_cluster, hold_port
 from run import test
-from server import HANG_S, Server, until
-from wire import Wire
 
 DEPS = Path(__file__).absolute().parents[2] / ".deps"
 ARCHIVED = "replica was archived before it was discarded"

@@ -7,12 +7,12 @@ import signal
 import time
 
 import nats
+from lib.cluster.replicas import create_filled, error_of, peers_of
+from lib.cluster.replicated import create, publish, three
+from lib.cluster.rig import ask, healthy_cluster, store
+from lib.server import HANG_S, until
 from nats.js.api import ConsumerConfig
-from replicas import create_filled, error_of, peers_of
-from replicated import create, publish, three
-from rig import ask, healthy_cluster, store
 from run import test
-from server import HANG_S, until
 from stream_tests import clustered, connect, leader_of
 
 

@@ -4,10 +4,10 @@ import json
 import signal
 
 from level_tests import OWN_LEVEL, lift_pin, pin, until_level
-from replicas import configure, lead_from, until_on, wipe
-from rig import ACCOUNTS, Cluster, ask, healthy_cluster, store
+from lib.cluster.replicas import configure, lead_from, until_on, wipe
+from lib.cluster.rig import ACCOUNTS, Cluster, ask, healthy_cluster, store
+from lib.server import until
 from run import test
-from server import until
 
 BUCKET = {"subjects": ["$KV.b.>"], "max_msgs_per_subject": 1}
 LIMITS = {"max_age": 1_000_000_000, "max_msgs": 3}

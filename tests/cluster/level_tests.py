@@ -5,10 +5,10 @@ import os
 import shutil
 
 from dedup_tests import blobs_of, until_blobs
-from replicas import configure, create_filled, messages_of, until_on
-from rig import ACCOUNTS, Cluster, ask, healthy_cluster
+from lib.cluster.replicas import configure, create_filled, messages_of, until_on
+from lib.cluster.rig import ACCOUNTS, Cluster, ask, healthy_cluster
+from lib.server import until
 from run import test
-from server import until
 
 OWN_LEVEL = 13
 TRANSACTION = {"ops": [{"stream": "S", "subject": "S", "text": "together"}]}

@@ -2,13 +2,13 @@
 
 import os
 
-from line import Line
-from replicas import wipe
-from replicated import create, publish_many
-from rig import Cluster, hold_port
+from lib.cluster.replicas import wipe
+from lib.cluster.replicated import create, publish_many
+from lib.cluster.rig import Cluster, hold_port
+from lib.line import Line
+from lib.server import until
+from lib.wire import Msg
 from run import test
-from server import until
-from wire import Msg
 
 
 def put_behind(line, far, closed):

@@ -1,9 +1,9 @@
 """A member of a cluster loses an index file and its positions file, its checkpoints, or the creation of a stream."""
 
-from replicated import call, contents, create, outrun_logs, publish_many, store_of, three
-from rig import healthy_cluster
+from lib.cluster.replicated import call, contents, create, outrun_logs, publish_many, store_of, three
+from lib.cluster.rig import healthy_cluster
+from lib.server import until
 from run import test
-from server import until
 
 CONFIG = {"name": "S", "subjects": ["S.>"], "allow_direct": True}
 PAGE = 4096

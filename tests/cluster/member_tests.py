@@ -8,10 +8,10 @@ import select
 import signal
 import socket
 
-from patient import nats
-from rig import Cluster
+from lib.cluster.rig import Cluster
+from lib.patient import nats
+from lib.server import free_port, until
 from run import Skip, test
-from server import free_port, until
 
 HASH_OF_RIGHT = "$2a$04$abcdefghijklmnopqrstuuFmEfrkTQnczNzw475xE2VhDrK1uwJiC"
 

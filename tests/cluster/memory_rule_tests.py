@@ -3,22 +3,11 @@
 import resource
 import time
 
-import replicated
-from memory_limit import (
-    BUCKET,
-    FULL,
-    LIMIT,
-    SMALL_SEGMENTS,
-    check_keys,
-    peak,
-    publish_all,
-    puts,
-    set_limit,
-    with_ids,
-)
-from rig import ask
+from lib.cluster import replicated
+from lib.cluster.rig import ask
+from lib.memory_limit import BUCKET, FULL, LIMIT, SMALL_SEGMENTS, check_keys, peak, publish_all, puts, set_limit, with_ids
+from lib.server import until
 from run import test
-from server import until
 
 HOUR = 3600 * 10**9
 KEYS = 400_000  # their index takes more than the limit

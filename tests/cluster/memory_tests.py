@@ -4,15 +4,15 @@ import errno
 import json
 import subprocess
 
-import archive
-import replicated
-from clocks import HEAD, RULE, give_clock
-from layer import ERROR, FOREVER, SYNC, WRITE
+from lib import archive
+from lib.cluster import replicated
+from lib.cluster.clocks import HEAD, RULE, give_clock
+from lib.cluster.replicas import configure, until_on
+from lib.cluster.rig import Cluster, ask, healthy_cluster, store
+from lib.layer import ERROR, FOREVER, SYNC, WRITE
+from lib.server import until
 from move_tests import until_pulls_arrive
-from replicas import configure, until_on
-from rig import Cluster, ask, healthy_cluster, store
 from run import Skip, test
-from server import until
 
 HOUR = 3600 * 10**9
 IN_MEMORY = {"storage": "memory"}

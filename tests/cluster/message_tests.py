@@ -7,10 +7,10 @@ import json
 import os
 import signal
 
-from rig import Cluster
+from lib.cluster.rig import Cluster
+from lib.server import Server, free_port, until
+from lib.wire import Closed, Msg, Wire
 from run import test
-from server import Server, free_port, until
-from wire import Closed, Msg, Wire
 
 ACCOUNTS = """
 accounts {

@@ -5,18 +5,18 @@ import subprocess
 import urllib.request
 from pathlib import Path
 
-import archive
 from diagnosis_tests import metrics, view
-from identity import Key, enter
+from lib import archive
+from lib.cluster.regions import SuperCluster
+from lib.cluster.replicas import administer, as_operator, configure, create_filled, error_of, lead_catalog_from, messages_of, until_on
+from lib.cluster.rig import SYSTEM, Cluster, ask, healthy_cluster, store
+from lib.identity import Key, enter
+from lib.mqtt_wire import device, mqtt_block
+from lib.patient import nats
+from lib.server import HANG_S, Server, until
+from lib.wire import Wire
 from move_tests import move
-from mqtt_wire import device, mqtt_block
-from patient import nats
-from regions import SuperCluster
-from replicas import administer, as_operator, configure, create_filled, error_of, lead_catalog_from, messages_of, until_on
-from rig import SYSTEM, Cluster, ask, healthy_cluster, store
 from run import test
-from server import HANG_S, Server, until
-from wire import Wire
 
 HERE = Path(__file__).resolve().parent
 THREE = "min_replicas: 3"

@@ -5,12 +5,12 @@ import contextlib
 import json
 
 import nats
+from lib.cluster.replicas import configure, create_filled, error_of, lead_from, messages_of
+from lib.cluster.rig import ACCOUNTS, Cluster, ask, store
+from lib.server import HANG_S, Server, until
+from lib.wire import Wire
 from move_tests import until_pulls_arrive
-from replicas import configure, create_filled, error_of, lead_from, messages_of
-from rig import ACCOUNTS, Cluster, ask, store
 from run import test
-from server import HANG_S, Server, until
-from wire import Wire
 
 
 @contextlib.contextmanager

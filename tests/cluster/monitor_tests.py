@@ -6,11 +6,11 @@ import signal
 import urllib.request
 from pathlib import Path
 
-import archive
-from rig import ACCOUNTS, SYSTEM, Cluster, ask, healthy_cluster, store
+from lib import archive
+from lib.cluster.rig import ACCOUNTS, SYSTEM, Cluster, ask, healthy_cluster, store
+from lib.server import until
+from lib.wire import Msg
 from run import test
-from server import until
-from wire import Msg
 
 NAMES = {"n1", "n2", "n3"}
 GROUP = {"name", "raft_group", "leader", "leader_since", "system_account", "traffic_account", "replicas"}

@@ -6,13 +6,12 @@ import tempfile
 from types import SimpleNamespace
 from urllib.parse import quote
 
+from lib.certs import Certs
+from lib.identity import Key
+from lib.server import Server
+from lib.wire import Wire
 from move_tests import everything, genuine, make, move
-
-from certs import Certs
-from identity import Key
 from run import test
-from server import Server
-from wire import Wire
 
 EMPTY = "The account has no streams"
 

@@ -13,15 +13,15 @@ import threading
 import types
 from concurrent.futures import ThreadPoolExecutor
 
-from certs import Certs
-from line import Line
+from lib.certs import Certs
+from lib.cluster.regions import SuperCluster
+from lib.cluster.replicated import publish_many
+from lib.cluster.rig import ACCOUNTS, Cluster, ask, healthy_cluster, hold_port, store
+from lib.line import Line
+from lib.server import Server, until
+from lib.wire import Wire
 from read_replica_tests import until_current
-from regions import SuperCluster
-from replicated import publish_many
-from rig import ACCOUNTS, Cluster, ask, healthy_cluster, hold_port, store
 from run import Skip, test
-from server import Server, until
-from wire import Wire
 
 
 def genuine(context):

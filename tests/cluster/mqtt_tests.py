@@ -2,11 +2,11 @@
 
 import signal
 
-from mqtt_wire import PUBCOMP, PUBREC, PUBREL, Publish, device
-from replicas import administer, lead_from, until_meta
-from rig import ask, healthy_cluster
+from lib.cluster.replicas import administer, lead_from, until_meta
+from lib.cluster.rig import ask, healthy_cluster
+from lib.mqtt_wire import PUBCOMP, PUBREC, PUBREL, Publish, device
+from lib.server import until
 from run import test
-from server import until
 
 MQTT = 'mqtt { listen: "127.0.0.1:-1", ack_wait: "2s" }\n'
 

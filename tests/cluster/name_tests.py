@@ -6,10 +6,10 @@ import os
 import socket
 import subprocess
 
+from lib.cluster.rig import hold_port
+from lib.server import Server, until
 from member_tests import HASH_OF_RIGHT
-from rig import hold_port
 from run import Skip, test
-from server import Server, until
 
 NAME = "peers.test"
 

@@ -4,12 +4,12 @@ import json
 import socket
 import struct
 
-from line import Line
+from lib.cluster.replicated import create, publish
+from lib.cluster.rig import ACCOUNTS, Cluster, hold_port
+from lib.line import Line
+from lib.server import until
 from line_tests import put_behind
-from replicated import create, publish
-from rig import ACCOUNTS, Cluster, hold_port
 from run import test
-from server import until
 
 FIELDS_AFTER_0_3 = ("authors", "slow_receivers")
 FIELDS_AFTER_0_2 = ("generations", *FIELDS_AFTER_0_3)

@@ -12,14 +12,14 @@ import argparse
 import os
 import random
 import sys
+from pathlib import Path
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "..", "lib"), HERE]
-import runner
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from deployment import LOGINS, ROUTE_FORMS, Deployment, has_mount_namespaces
-from replicas import configure
-from rig import ask
-from server import until
+from lib import runner
+from lib.cluster.replicas import configure
+from lib.cluster.rig import ask
+from lib.server import until
 from writers import Writers
 
 STEPS = 6

@@ -3,10 +3,11 @@
 import re
 from datetime import UTC, datetime
 
-from replicas import create_filled, messages_of, until_on
+from lib.cluster.replicas import create_filled, messages_of, until_on
+from lib.cluster.runbook import on_call
+from lib.paths import ROOT
+from lib.server import until
 from run import test
-from runbook import ROOT, on_call
-from server import until
 
 PRINTED_TIME = "2026-12-01T09:00:00Z"
 

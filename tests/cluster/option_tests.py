@@ -4,9 +4,9 @@ import os
 import subprocess
 import tempfile
 
-from rig import Cluster
+from lib.cluster.rig import Cluster
+from lib.server import free_port, until
 from run import test
-from server import free_port, until
 
 MISTAKES = [
     ("cluster: 5", "Expected map to define cluster"),

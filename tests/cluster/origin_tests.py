@@ -3,12 +3,12 @@
 import shutil
 import subprocess
 
-import archive
-from rig import ACCOUNTS, ask, healthy_cluster, hold_port
+from lib import archive
+from lib.cluster.rig import ACCOUNTS, ask, healthy_cluster, hold_port
+from lib.server import Server
+from lib.wire import Wire
 from run import test
-from server import Server
 from source_tests import fill, make, until_copied
-from wire import Wire
 
 
 def is_stopped(info):

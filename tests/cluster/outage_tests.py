@@ -5,15 +5,15 @@ import json
 import re
 import socket
 
-from clocks import give_clock, set_clock
-from line import Line
+from lib.cluster.clocks import give_clock, set_clock
+from lib.cluster.replicated import call, create, lead, publish, store_all
+from lib.cluster.rig import Cluster, healthy_cluster, hold_port
+from lib.line import Line
+from lib.server import Server, until
+from lib.wire import Msg, Wire
 from line_tests import put_behind
 from message_tests import add_leafnode_ports
-from replicated import call, create, lead, publish, store_all
-from rig import Cluster, healthy_cluster, hold_port
 from run import Skip, test
-from server import Server, until
-from wire import Msg, Wire
 
 S = 10**9
 OBJECT = ("$JS.API.HW.OBJECT.GET.f", '{"name":"x"}')

@@ -2,10 +2,10 @@
 
 import json
 
-from replicas import configure, create_filled, error_of, lead_from, messages_of, until_on, wipe
-from rig import SYSTEM, ask, healthy_cluster, store
+from lib.cluster.replicas import configure, create_filled, error_of, lead_from, messages_of, until_on, wipe
+from lib.cluster.rig import SYSTEM, ask, healthy_cluster, store
+from lib.server import until
 from run import test
-from server import until
 
 
 def has_offline_peer(info):

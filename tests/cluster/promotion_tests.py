@@ -2,11 +2,11 @@
 
 import base64
 
-from replicas import configure
-from rig import ACCOUNTS, ask, healthy_cluster, store
+from lib.cluster.replicas import configure
+from lib.cluster.rig import ACCOUNTS, ask, healthy_cluster, store
+from lib.server import Server, until
+from lib.wire import Wire
 from run import test
-from server import Server, until
-from wire import Wire
 
 
 def last_of(wire, stream, subject):

@@ -10,17 +10,17 @@ import types
 from pathlib import Path
 
 import nats
-import patient  # noqa: F401
-from clocks import give_clock
 from disk_fault_tests import has_trouble, set_full
+from lib import patient  # noqa: F401
+from lib.cluster.clocks import give_clock
+from lib.cluster.regions import SuperCluster
+from lib.cluster.replicas import administer, configure, create_filled, messages_of, until_on
+from lib.cluster.replicated import SHORT_LOG, publish, publish_many
+from lib.cluster.replicated import messages_of as direct_messages_of
+from lib.cluster.rig import ask, store
+from lib.server import until
 from region_stream_tests import metric
-from regions import SuperCluster
-from replicas import administer, configure, create_filled, messages_of, until_on
-from replicated import SHORT_LOG, publish, publish_many
-from replicated import messages_of as direct_messages_of
-from rig import ask, store
 from run import Skip, test
-from server import until
 from takeover_tests import genuine, swap
 from watcher_tests import PROGRAMS, hosts_of, running
 

@@ -7,11 +7,11 @@ import urllib.error
 import urllib.request
 
 from diagnosis_tests import metrics
-from replicas import configure, until_on
-from rig import ask, healthy_cluster
+from lib.cluster.replicas import configure, until_on
+from lib.cluster.rig import ask, healthy_cluster
+from lib.server import HANG_S, Server
+from lib.wire import Wire
 from run import test
-from server import HANG_S, Server
-from wire import Wire
 
 OF_SERVER, OF_STREAM = "nats_jetstream_server_store_failed_writes", "holdwater_stream_failed_writes_total"
 

@@ -7,13 +7,14 @@ import urllib.request
 from pathlib import Path
 
 from failover_tests import until_copied
+from lib.cluster.regions import SuperCluster
+from lib.cluster.replicas import administer, configure, create_filled, error_of, lead_catalog_from, messages_of, until_on, wipe
+from lib.cluster.rig import Cluster, ask, hold_port, store
+from lib.cluster.runbook import Runbook, commands_by_section, on_call
+from lib.paths import ROOT
+from lib.server import until
 from mqtt_tests import MQTT, connected
-from regions import SuperCluster
-from replicas import administer, configure, create_filled, error_of, lead_catalog_from, messages_of, until_on, wipe
-from rig import Cluster, ask, hold_port, store
 from run import test
-from runbook import ROOT, Runbook, commands_by_section, on_call
-from server import until
 from takeover_tests import genuine, swap
 
 PAGES = ROOT / "docs/operations/regions.md", ROOT / "docs/reference/regions.md"

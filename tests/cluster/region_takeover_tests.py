@@ -2,11 +2,11 @@
 
 import types
 
-from regions import SuperCluster
-from replicas import configure, create_filled, error_of, messages_of, until_on
-from rig import ask, store
+from lib.cluster.regions import SuperCluster
+from lib.cluster.replicas import configure, create_filled, error_of, messages_of, until_on
+from lib.cluster.rig import ask, store
+from lib.server import until
 from run import test
-from server import until
 from takeover_tests import add_consumer, deliver, genuine, until_unhealthy
 
 

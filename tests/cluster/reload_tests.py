@@ -3,10 +3,10 @@
 import json
 
 from catalog_tests import B, add_account
-from replicas import administer, configure, create_filled, lead_catalog_from, messages_of
-from rig import SYSTEM, ask, healthy_cluster, store
+from lib.cluster.replicas import administer, configure, create_filled, lead_catalog_from, messages_of
+from lib.cluster.rig import SYSTEM, ask, healthy_cluster, store
+from lib.server import until
 from run import test
-from server import until
 
 
 def restart_without_jetstream(cluster, member):

@@ -4,12 +4,12 @@ import os
 import re
 import subprocess
 
-from replicas import configure, create_filled, lead_catalog_from, messages_of, until_on, wipe
-from replicated import store_of
-from rig import ask, healthy_cluster, store
+from lib.cluster.replicas import configure, create_filled, lead_catalog_from, messages_of, until_on, wipe
+from lib.cluster.replicated import store_of
+from lib.cluster.rig import ask, healthy_cluster, store
+from lib.cluster.runbook import PAGE
+from lib.server import HANG_S, until
 from run import test
-from runbook import PAGE
-from server import HANG_S, until
 from status_tests import until_found
 
 

@@ -5,21 +5,10 @@ import os
 import shutil
 import subprocess
 
-from replicas import (
-    administer,
-    configure,
-    create_filled,
-    error_of,
-    lead_catalog_from,
-    lead_from,
-    messages_of,
-    until_meta,
-    until_on,
-    wipe,
-)
-from rig import SYSTEM, ask, healthy_cluster, store
+from lib.cluster.replicas import administer, configure, create_filled, error_of, lead_catalog_from, lead_from, messages_of, until_meta, until_on, wipe
+from lib.cluster.rig import SYSTEM, ask, healthy_cluster, store
+from lib.server import until
 from run import test
-from server import until
 
 
 def until_stored(member, count):

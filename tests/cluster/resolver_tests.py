@@ -3,10 +3,10 @@
 import pathlib
 import shutil
 
-from identity import Key, enter
-from rig import Cluster
+from lib.cluster.rig import Cluster
+from lib.identity import Key, enter
+from lib.server import until
 from run import test
-from server import until
 
 
 @test(only_ours=True)

@@ -3,9 +3,9 @@
 import os
 import re
 
-from replicated import contents, create, publish, store_of, three
+from lib.cluster.replicated import contents, create, publish, store_of, three
+from lib.server import until
 from run import test
-from server import until
 from stream_tests import is_answered
 
 KEY = "$KV.B.key"

@@ -1,11 +1,11 @@
 """Streams that move or get more replicas, and the limits of servers and accounts."""
 
-from regions import SuperCluster
-from replicas import administer, configure, lead_catalog_from, until_on
-from replicated import publish_many
-from rig import ask, healthy_cluster, store
+from lib.cluster.regions import SuperCluster
+from lib.cluster.replicas import administer, configure, lead_catalog_from, until_on
+from lib.cluster.replicated import publish_many
+from lib.cluster.rig import ask, healthy_cluster, store
+from lib.server import until
 from run import test
-from server import until
 
 
 def fill(wire, name, kilobytes):

@@ -6,11 +6,12 @@
 import argparse
 import os
 import sys
+from pathlib import Path
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "..", "lib"), HERE]
-import runner
-from runner import Skip  # noqa: F401
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from lib import runner
+from lib.runner import Skip  # noqa: F401
 
 
 def test(only_ours=False):

@@ -2,22 +2,11 @@
 
 import signal
 
+from lib.cluster.replicas import administer, configure, create_filled, error_of, lead_catalog_from, lead_from, messages_of, until_meta, until_on, writing
+from lib.cluster.rig import SYSTEM, Cluster, ask, healthy_cluster, store
+from lib.server import until
 from move_tests import until_pulls_arrive
-from replicas import (
-    administer,
-    configure,
-    create_filled,
-    error_of,
-    lead_catalog_from,
-    lead_from,
-    messages_of,
-    until_meta,
-    until_on,
-    writing,
-)
-from rig import SYSTEM, Cluster, ask, healthy_cluster, store
 from run import test
-from server import until
 
 
 def consume(wire, name):

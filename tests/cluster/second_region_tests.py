@@ -9,12 +9,12 @@ import tempfile
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
+from lib.cluster.regions import SuperCluster
+from lib.cluster.replicas import configure
+from lib.cluster.rig import ask, store
+from lib.server import HANG_S, until
 from read_replica_tests import BUCKET, KEY, get, until_current, until_cut_off
-from regions import SuperCluster
-from replicas import configure
-from rig import ask, store
 from run import test
-from server import HANG_S, until
 from watcher_tests import PROGRAMS
 
 NAMES = ["go", "js", "py"]

@@ -8,14 +8,14 @@ from pathlib import Path
 
 import nats
 from diagnosis_tests import metrics
+from lib.cluster.regions import SuperCluster
+from lib.cluster.replicas import administer, as_operator, error_of, until_on
+from lib.cluster.rig import ACCOUNTS, ask, healthy_cluster, store
+from lib.cluster.stored_keys import credentials, key, log_in, until_level
+from lib.server import HANG_S, Server, until
+from lib.wire import Msg, Wire
 from read_replica_tests import until_current
-from regions import SuperCluster
-from replicas import administer, as_operator, error_of, until_on
-from rig import ACCOUNTS, ask, healthy_cluster, store
 from run import test
-from server import HANG_S, Server, until
-from stored_keys import credentials, key, log_in, until_level
-from wire import Msg, Wire
 
 NATS = Path(__file__).resolve().parents[2] / ".deps/nats"
 FLAGS = {"name": "KV_flags", "subjects": ["$KV.flags.>"], "max_msgs_per_subject": 1, "discard": "new", "allow_rollup_hdrs": True,

@@ -2,12 +2,12 @@
 
 import contextlib
 
+from lib.cluster.regions import SuperCluster
+from lib.cluster.rig import ACCOUNTS, hold_port
+from lib.server import Server, until
+from lib.wire import Wire
 from move_tests import genuine, leafnodes
-from regions import SuperCluster
-from rig import ACCOUNTS, hold_port
 from run import test
-from server import Server, until
-from wire import Wire
 
 RENAMED = "connecting again under a shared name"
 

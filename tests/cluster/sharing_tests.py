@@ -4,9 +4,9 @@ import json
 import re
 import urllib.request
 
-from replicated import call, create, publish, store_all, three
+from lib.cluster.replicated import call, create, publish, store_all, three
+from lib.server import HANG_S, until
 from run import test
-from server import HANG_S, until
 from wide_tests import PIECE, messages
 
 

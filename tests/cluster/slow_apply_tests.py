@@ -2,14 +2,14 @@
 
 from pathlib import Path
 
-import replicated
-from clocks import give_clock
 from disk_fault_tests import control
-from layer import FOREVER, HEAD, READ, RULE, STALL
-from memory_limit import BUCKET, publish_all, puts
+from lib.cluster import replicated
+from lib.cluster.clocks import give_clock
+from lib.layer import FOREVER, HEAD, READ, RULE, STALL
+from lib.memory_limit import BUCKET, publish_all, puts
+from lib.server import until
 from memory_rule_tests import until_current
 from run import Skip, test
-from server import until
 from stream_tests import leader_of
 
 KEYS, ROUNDS = 20_000, 7

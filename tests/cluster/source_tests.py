@@ -8,11 +8,11 @@ import json
 import re
 import string
 
-from replicas import lead_from
-from rig import ACCOUNTS, Cluster, ask, healthy_cluster, hold_port, store
+from lib.cluster.replicas import lead_from
+from lib.cluster.rig import ACCOUNTS, Cluster, ask, healthy_cluster, hold_port, store
+from lib.server import Server, until
+from lib.wire import Wire
 from run import Skip, test
-from server import Server, until
-from wire import Wire
 
 
 def make(wire, name, replicas=3, **config):

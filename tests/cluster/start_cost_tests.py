@@ -4,12 +4,12 @@ import base64
 import re
 from pathlib import Path
 
-from replicas import configure, lead_from
-from replicated import call, contents, create, generation, lead, outrun_logs, publish, publish_many, store_of, three
-from rig import ask, healthy_cluster, store
+from lib.cluster.replicas import configure, lead_from
+from lib.cluster.replicated import call, contents, create, generation, lead, outrun_logs, publish, publish_many, store_of, three
+from lib.cluster.rig import ask, healthy_cluster, store
+from lib.server import Server, until
+from lib.wire import Wire
 from run import test
-from server import Server, until
-from wire import Wire
 
 PADDING = "x" * 100_000
 SMALL_LOG = "checkpoint_bytes: 256KB, segment_bytes: 256KB"

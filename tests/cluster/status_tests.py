@@ -10,11 +10,11 @@ import tempfile
 import urllib.request
 from pathlib import Path
 
-from certs import Certs
-from regions import SuperCluster
-from rig import ACCOUNTS, Cluster, ask, healthy_cluster, hold_port
+from lib.certs import Certs
+from lib.cluster.regions import SuperCluster
+from lib.cluster.rig import ACCOUNTS, Cluster, ask, healthy_cluster, hold_port
+from lib.server import HANG_S, Server, until
 from run import test
-from server import HANG_S, Server, until
 
 LOGIN = {"NATS_USER": "sys", "NATS_PASSWORD": "sys"}
 CODES = {"ok": 0, "warning": 1, "degraded": 1, "unknown": 2, "outage": 3, "restoring": 3}

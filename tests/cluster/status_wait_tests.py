@@ -5,11 +5,11 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from identity import Key, creds
-from init_cluster import InitCluster
-from rig import ACCOUNTS, ask, healthy_cluster
+from lib.cluster.init_cluster import InitCluster
+from lib.cluster.rig import ACCOUNTS, ask, healthy_cluster
+from lib.identity import Key, creds
+from lib.server import Server, free_port, until
 from run import test
-from server import Server, free_port, until
 from status_tests import LOGIN, status, until_shown
 
 

@@ -4,11 +4,11 @@ import contextlib
 import json
 import time
 
-from mqtt_wire import PUBACK, device, number, publish_packet
-from replicas import configure
-from rig import Cluster, ask
+from lib.cluster.replicas import configure
+from lib.cluster.rig import Cluster, ask
+from lib.mqtt_wire import PUBACK, device, number, publish_packet
+from lib.wire import Msg
 from run import test
-from wire import Msg
 
 CONF = """workers: 4
 mqtt { listen: "127.0.0.1:-1" }

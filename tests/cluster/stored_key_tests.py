@@ -4,13 +4,13 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from regions import SuperCluster
-from replicas import wipe
-from replicated import SHORT_LOG, create, outrun_logs
-from rig import ACCOUNTS, SYSTEM, Cluster, ask
+from lib.cluster.regions import SuperCluster
+from lib.cluster.replicas import wipe
+from lib.cluster.replicated import SHORT_LOG, create, outrun_logs
+from lib.cluster.rig import ACCOUNTS, SYSTEM, Cluster, ask
+from lib.cluster.stored_keys import add_s3_port, assert_keys, key, run_key, try_key, until_level, verdict
+from lib.server import until
 from run import test
-from server import until
-from stored_keys import add_s3_port, assert_keys, key, run_key, try_key, until_level, verdict
 
 
 def with_s3(context, room="max_file: 1GB"):

@@ -7,12 +7,12 @@ import tempfile
 from pathlib import Path
 
 from backup_tests import back_up, filled_cluster, now, tool
-from patient import nats
-from regions import SuperCluster
-from replicas import as_operator, create_filled, messages_of, until_on
-from rig import ask, healthy_cluster, store
+from lib.cluster.regions import SuperCluster
+from lib.cluster.replicas import as_operator, create_filled, messages_of, until_on
+from lib.cluster.rig import ask, healthy_cluster, store
+from lib.patient import nats
+from lib.server import until
 from run import test
-from server import until
 
 PICTURE = os.urandom(300_000)
 

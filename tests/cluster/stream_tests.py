@@ -5,11 +5,11 @@ import contextlib
 import json
 import signal
 
-from patient import nats
-from replicas import configure, error_of, lead_from
-from rig import Cluster, ask, healthy_cluster, store
+from lib.cluster.replicas import configure, error_of, lead_from
+from lib.cluster.rig import Cluster, ask, healthy_cluster, store
+from lib.patient import nats
+from lib.server import until
 from run import test
-from server import until
 
 
 @contextlib.contextmanager

@@ -6,10 +6,10 @@ import shutil
 import subprocess
 
 from deployment import Deployment
-from replicas import error_of, messages_of, until_on
-from rig import ask, healthy_cluster, store
+from lib.cluster.replicas import error_of, messages_of, until_on
+from lib.cluster.rig import ask, healthy_cluster, store
+from lib.server import until
 from run import Skip, test
-from server import until
 
 
 def genuine(context):

@@ -5,11 +5,11 @@ import shutil
 import signal
 import tempfile
 
-from certs import Certs
-from rig import Cluster, hold_port
+from lib.certs import Certs
+from lib.cluster.rig import Cluster, hold_port
+from lib.server import Server, free_port, until
+from lib.wire import Msg
 from run import test
-from server import Server, free_port, until
-from wire import Msg
 
 
 @test()

@@ -7,10 +7,10 @@ import json
 import signal
 
 import nats
-from replicas import configure, lead_from
-from rig import ask, healthy_cluster
+from lib.cluster.replicas import configure, lead_from
+from lib.cluster.rig import ask, healthy_cluster
+from lib.server import until
 from run import test
-from server import until
 
 
 def create_bucket(wire, name, replicas=3, tags=(), **more):

@@ -6,12 +6,12 @@ import subprocess
 from pathlib import Path
 
 from diagnosis_tests import view
-from replicas import as_operator, configure, create_filled, error_of, lead_from, messages_of, until_on
-from replicated import SHORT_LOG, outrun_logs
-from rig import SYSTEM, Cluster, ask, store
+from lib.cluster.replicas import as_operator, configure, create_filled, error_of, lead_from, messages_of, until_on
+from lib.cluster.replicated import SHORT_LOG, outrun_logs
+from lib.cluster.rig import SYSTEM, Cluster, ask, store
+from lib.server import Server, until
+from lib.wire import Wire
 from run import test
-from server import Server, until
-from wire import Wire
 
 # A reload cannot rename the system account.
 ACCOUNTS = """accounts {

@@ -10,9 +10,9 @@ import tempfile
 from pathlib import Path
 
 from backup_tests import back_up, now, tool
-from rig import ask, healthy_cluster
+from lib.cluster.rig import ask, healthy_cluster
+from lib.server import until
 from run import test
-from server import until
 from stream_restore_tests import restore
 
 

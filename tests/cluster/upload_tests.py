@@ -2,10 +2,10 @@
 
 import json
 
-from replicas import lead_from
-from rig import ask, healthy_cluster, store
+from lib.cluster.replicas import lead_from
+from lib.cluster.rig import ask, healthy_cluster, store
+from lib.server import until
 from run import test
-from server import until
 
 
 @test(only_ours=True)

@@ -1,10 +1,10 @@
 """How much of its volume a server takes beside max_file_store."""
 
+from lib.cluster.rig import healthy_cluster
+from lib.server import until
+from lib.space import log_bytes
 from monitor_tests import make_stream
-from rig import healthy_cluster
 from run import test
-from server import until
-from space import log_bytes
 
 LIMIT = 100 * 2**20
 

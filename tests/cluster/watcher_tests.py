@@ -9,12 +9,12 @@ import threading
 from pathlib import Path
 
 from diagnosis_tests import metrics
-from patient import nats
-from processes import Process
-from replicated import call, create, lead, publish, publish_many
-from rig import Cluster, ask, healthy_cluster
+from lib.cluster.replicated import call, create, lead, publish, publish_many
+from lib.cluster.rig import Cluster, ask, healthy_cluster
+from lib.patient import nats
+from lib.processes import Process
+from lib.server import until
 from run import test
-from server import until
 
 PROGRAMS = Path(__file__).with_name("watchers")
 HOUR = 3600 * 10**9

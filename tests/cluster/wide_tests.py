@@ -3,11 +3,11 @@
 import json
 import os
 
-from replicated import create, publish
+from lib.cluster.replicated import create, publish
+from lib.cluster.stretched import limit, stretched
+from lib.server import until
+from lib.wire import Msg
 from run import test
-from server import until
-from stretched import limit, stretched
-from wire import Msg
 
 PIECE = os.urandom(128 * 1024)
 

@@ -8,9 +8,9 @@ import re
 import threading
 import time
 
-from replicated import messages_of
-from rig import store
-from wire import Closed, Msg
+from lib.cluster.replicated import messages_of
+from lib.cluster.rig import store
+from lib.wire import Closed, Msg
 
 PUBLISH_EVERY_S = 0.1
 ROUNDS_PER_CONNECTION = 50

@@ -6,9 +6,9 @@ objects verify by their digest, and what was removed stays removed (evicted revi
 confirmed consumer acks).   crash.py --binary PATH [--rounds 50] [--seed N] [--checkpoint-bytes N] [--segment-bytes N] [--key]"""
 import argparse, base64, hashlib, json, os, random, sys, threading, time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from server import Server, until  # noqa: E402
-from wire import Closed, Msg, Wire  # noqa: E402
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+from lib.server import Server, until  # noqa: E402
+from lib.wire import Closed, Msg, Wire  # noqa: E402
 
 GONE = (Closed, OSError, TimeoutError, AttributeError, ValueError)
 

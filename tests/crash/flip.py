@@ -4,9 +4,9 @@ was written or said to be damaged (never anything else), nothing that the flip d
 derived (runs, checkpoints), costs nothing.   flip.py --binary PATH [--rounds 40] [--seed N] [--key] [--compressed]"""
 import argparse, base64, json, os, random, shutil, sys, time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from server import Server  # noqa: E402
-from wire import Wire  # noqa: E402
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+from lib.server import Server  # noqa: E402
+from lib.wire import Wire  # noqa: E402
 
 CHECKPOINTS = " checkpoint_bytes: 300000\n"
 SMALL = " segment_bytes: 65536\n"  # with frames of 8 KiB of records

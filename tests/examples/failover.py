@@ -6,9 +6,9 @@ import signal
 import sys
 from pathlib import Path
 
-from processes import Process
-from rig import ask
-from server import until
+from lib.cluster.rig import ask
+from lib.processes import Process
+from lib.server import until
 
 HERE = Path(__file__).resolve().parent
 ACTIVITIES = ("queued", "done", "limited", "logged", "cached")

@@ -21,15 +21,15 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / "tests" / name) for name in ("lib", "cluster", "examples")]
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 import failover
-import runner
-from init_cluster import InitCluster
-from processes import Process
-from rig import healthy_cluster
-from server import HANG_S, Server, until
-from stored_keys import until_level
-from wire import Wire
+from lib import runner
+from lib.cluster.init_cluster import InitCluster
+from lib.cluster.rig import healthy_cluster
+from lib.cluster.stored_keys import until_level
+from lib.processes import Process
+from lib.server import HANG_S, Server, until
+from lib.wire import Wire
 
 EXAMPLES = ROOT / "examples"
 MODULES = EXAMPLES / "javascript/node_modules"

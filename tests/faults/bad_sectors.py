@@ -5,8 +5,8 @@ import os
 import shutil
 import subprocess
 
-from layer import READ, SECTOR
-from wire import Wire
+from lib.layer import READ, SECTOR
+from lib.wire import Wire
 
 COUNT = 1500
 SYSTEM = 'server_name: n1\naccounts { "$SYS" { users: [{ user: sys, password: sys }] } }\n'

@@ -6,11 +6,11 @@ import os
 import shutil
 import subprocess
 
-from layer import SYNC, WRITE
-from runner import Skip
-from server import Server, until
-from volume import MIB, OUT_OF_SPACE, Bucket
-from wire import Wire
+from lib.layer import SYNC, WRITE
+from lib.runner import Skip
+from lib.server import Server, until
+from lib.volume import MIB, OUT_OF_SPACE, Bucket
+from lib.wire import Wire
 
 VALUE_BYTES = 200_000
 

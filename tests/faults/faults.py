@@ -9,19 +9,19 @@ from concurrent.futures import ThreadPoolExecutor
 
 import nats
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [HERE, os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "crash")]
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "crash"))
 import bad_sectors  # noqa: E402
 import copy_on_write  # noqa: E402
 import files  # noqa: E402
 import restored  # noqa: E402
-import runner  # noqa: E402
+from lib import runner  # noqa: E402
 import index_room  # noqa: E402
 import small_disk  # noqa: E402
-from layer import *  # noqa: E402,F403
+from lib.layer import *  # noqa: E402,F403
 from load import Load, Wrong, must, until  # noqa: E402
-from server import HANG_S, Server, until as until_now  # noqa: E402
-from wire import Wire  # noqa: E402
+from lib.server import HANG_S, Server, until as until_now  # noqa: E402
+from lib.wire import Wire  # noqa: E402
 
 
 def test(function):
@@ -324,7 +324,7 @@ def checkpoints_and_runs_that_cannot_be_written_cost_nothing(context):
 @test
 def nobody_is_refused_for_being_quick(context):
     """Uploads that wait for nothing send far more than may be on its way to the disk."""
-    from wire import Msg, Wire
+    from lib.wire import Msg, Wire
     server = context.server(seed=68)
     count, pieces = 4, 60
     try:

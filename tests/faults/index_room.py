@@ -5,11 +5,10 @@ import itertools
 import json
 import os
 
-from layer import CREATE, WAIT
-from volume import MIB, OUT_OF_SPACE, Bucket, volume
-from wire import Wire
-
-from server import HANG_S, until
+from lib.layer import CREATE, WAIT
+from lib.server import HANG_S, until
+from lib.volume import MIB, OUT_OF_SPACE, Bucket, volume
+from lib.wire import Wire
 
 KEYS = 25_000
 

@@ -3,10 +3,10 @@
 Each answer is one of three: acknowledged (it must be there), refused (it must never appear), or none (it may be there or not, but whole)."""
 import asyncio, json, random, time
 
-from patient import nats
+from lib.patient import nats
 from nats.errors import Error as NatsError
 from nats.js.errors import APIError
-from server import HANG_S
+from lib.server import HANG_S
 
 PAUSE = 0.003  # what is written must be read again afterwards
 GONE = (NatsError, OSError, asyncio.TimeoutError, asyncio.CancelledError)

@@ -7,12 +7,11 @@ import shutil
 import subprocess
 from typing import Any
 
-from layer import ERROR, KILL, REMOVE, RENAME, WRITE
+from lib.layer import ERROR, KILL, REMOVE, RENAME, WRITE
+from lib.server import until
+from lib.space import SMALL, files_with, until_erased
+from lib.wire import Wire
 from load import must
-from space import SMALL, files_with, until_erased
-from wire import Wire
-
-from server import until
 
 
 def back_up_around_an_erasure(server: Any, secret: bytes) -> None:

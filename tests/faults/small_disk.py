@@ -2,18 +2,15 @@
 import json
 import os
 import subprocess
-import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+from lib.server import HANG_S, Server
+from lib.wire import Wire
 from load import must
-from wire import Wire
-
-from server import HANG_S, Server
 
 DISK = 128 * 1024 * 1024
 PAYLOAD = 900 * 1000

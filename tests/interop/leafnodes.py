@@ -4,14 +4,14 @@
   leafnodes.py --ours PATH [--genuine PATH] [--pairs ours:genuine,...] [WORD ...]     a pair is HUB:LEAF"""
 import argparse, asyncio, contextlib, itertools, json, os, signal, sys, time, urllib.request
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-import runner
-from certs import Certs
-from identity import Key, answer, body
-from patient import nats
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+from lib import runner
+from lib.certs import Certs
+from lib.identity import Key, answer, body
+from lib.patient import nats
 from nats.errors import NoRespondersError
 from nats.js.api import ExternalStream, StreamSource
-from server import HANG_S, Server, free_port
+from lib.server import HANG_S, Server, free_port
 
 TESTS = []
 DOMAINS = {"hub": "domain: hub\n", "leaf": "domain: leaf\n"}

@@ -47,7 +47,7 @@ def _rewrite(statement):
         comparison.left, *comparison.comparators = map(_noted, [comparison.left, *comparison.comparators])
     test = _parse("(_compared := []) or ...", statement.test)
     test.values[1] = statement.test
-    message = _parse(f"__import__({__name__!r}).explain(_compared)", statement)
+    message = _parse(f"__import__('sys').modules[{__name__!r}].explain(_compared)", statement)
     message.args += [statement.msg] if statement.msg else []
     statement.test, statement.msg = test, message
 

@@ -1,5 +1,9 @@
 """Keys and tokens as `nk` and `nsc` make them: for a test, never kept."""
-import base64, binascii, json, os, time
+import base64
+import binascii
+import json
+import os
+import time
 
 KINDS = {"O": 14 << 3, "A": 0, "U": 20 << 3, "N": 13 << 3, "X": 23 << 3}
 
@@ -57,7 +61,7 @@ def creds(token, key):
 
 def enter(port, key=None, token=None, **options):
     """A Wire whose CONNECT shows a key, a token or both."""
-    from wire import Wire
+    from lib.wire import Wire
     wire = Wire(port, None)
     connect = {"verbose": False, "pedantic": False, "headers": True, "no_responders": True, "protocol": 1, "lang": "test", "version": "1", "name": "test"}
     if key and "nonce" in wire.info:

@@ -4,7 +4,7 @@ does not enforce: so a test needs no cgroup, and checks the peak instead."""
 import json
 import random
 
-from wire import Wire
+from lib.wire import Wire
 
 LIMIT = 96 << 20
 SMALL_SEGMENTS = "segment_bytes: 4MB"  # a start holds one

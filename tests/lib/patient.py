@@ -8,7 +8,8 @@ from nats.aio.msg import Msg
 from nats.aio.subscription import Subscription
 from nats.js.client import JetStreamContext
 from nats.js.kv import KeyValue
-from server import HANG_S
+
+from lib.server import HANG_S
 
 
 def _wait_longer(function):

@@ -17,10 +17,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-import asserts
-import processes
-import results
-from server import HANG_S
+from lib import asserts, processes, results
+from lib.server import HANG_S
 
 CLEANUP_S = 5  # for a test to notice a faulty process by itself
 SLOWEST = 5

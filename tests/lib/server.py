@@ -1,7 +1,7 @@
 """Starts a server binary for a test: own directory, any free port, ended by its pid."""
 import collections, contextlib, glob, json, os, random, shutil, signal, socket, subprocess, tempfile, time, urllib.request
 
-import processes
+from lib import processes
 
 HANG_S = float(os.environ.get("HANG_S", 240))  # what takes longer never comes: no slow machine reaches it
 REFUSED = 1  # the exit code of a server that does not start

@@ -1,7 +1,7 @@
 """How much of the disk a store takes."""
 import glob, os
 
-from server import until
+from lib.server import until
 
 SMALL = " segment_bytes: 1M\n checkpoint_bytes: 1M\n"
 SMALL_SPARES = 3 * 1024 * 1024  # three such segments are the room that is kept for deletes

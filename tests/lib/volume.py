@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from runner import Skip
+from lib.runner import Skip
 
 MIB = 1 << 20
 OUT_OF_SPACE = 10047

@@ -4,8 +4,8 @@ import os
 import socket
 import zlib
 
-from server import HANG_S
-from wire import Closed, Wire
+from lib.server import HANG_S
+from lib.wire import Closed, Wire
 
 
 class WebWire(Wire):

@@ -1,7 +1,7 @@
 """A small blocking client that shows the wire as it is: every operation the server sends, in order."""
 import collections, json, select, socket, ssl, time
 
-from server import HANG_S
+from lib.server import HANG_S
 
 Msg = collections.namedtuple("Msg", "subject sid reply headers data")
 

@@ -4,8 +4,8 @@ import json
 import re
 import subprocess
 
+from lib.wire import Msg
 from oracle import scenario, table
-from wire import Msg
 
 ACCOUNTS = """
 server_name: one

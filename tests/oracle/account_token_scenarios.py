@@ -4,8 +4,8 @@ import json
 import time
 
 from account_scenarios import arrived, listen
-from identity import enter
 from identity_scenarios import key, operated, operator, shown, system_user
+from lib.identity import enter
 from oracle import scenario
 
 OPERATED = {

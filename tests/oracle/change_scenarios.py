@@ -2,7 +2,7 @@
 import json, time
 
 from oracle import clean, scenario, table
-from wire import Msg, Wire
+from lib.wire import Msg, Wire
 
 SECOND, MS = 1_000_000_000, 1_000_000
 

@@ -1,6 +1,6 @@
 """Consumers: creating, pulling, pushing, acknowledging."""
 import json
-from wire import Msg, Wire
+from lib.wire import Msg, Wire
 from oracle import scenario, table
 
 SECOND = 1_000_000_000

@@ -1,6 +1,6 @@
 """Who comes in at the door, what the greeting says, and who is sent away."""
+from lib.wire import Wire
 from oracle import scenario, table
-from wire import Wire
 
 
 def greeting(trial, _):

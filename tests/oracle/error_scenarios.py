@@ -1,6 +1,6 @@
 """Refusals that no other topic reaches, and which of two comes first where a request has two faults."""
 import base64, itertools, json
-import archive
+from lib import archive
 from oracle import clean, scenario, table
 
 SECOND = 1_000_000_000

@@ -2,7 +2,7 @@
 import json, re, signal
 
 from oracle import scenario
-from wire import Msg, Wire
+from lib.wire import Msg, Wire
 
 CONF = """
 accounts { $SYS { users [{user: sys, password: sys}] }, A { users [{user: a, password: a}] }, B { users [{user: b, password: b}] } }

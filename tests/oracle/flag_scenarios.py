@@ -1,7 +1,7 @@
 """Feature flags: the forms of acks, flow control and the replies to copies, with and without a domain."""
 import hashlib, json, urllib.request
 from oracle import scenario
-from wire import Msg
+from lib.wire import Msg
 
 ON = "feature_flags { js_ack_fc_v2: true, js_api_reply_v2: true, js_raft_delete_range: false, js_snapshot_sources: true, bogus: true }\n"
 DIGITS = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"

@@ -1,11 +1,13 @@
 """Who may come in with a key."""
-import functools, hashlib, json, time
+import functools
+import hashlib
+import json
+import time
 from operator import xor
 
-from identity import Key, answer, body, enter, seal, unseal
+from lib.identity import Key, answer, body, enter, seal, unseal
+from lib.wire import Closed
 from oracle import scenario
-from wire import Closed
-
 
 KEYS = {}
 

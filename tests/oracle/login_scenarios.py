@@ -4,12 +4,12 @@ import socket
 import ssl
 import struct
 
-from identity import answer, body, enter
 from identity_scenarios import Desk, app, called_out, delegated, in_app, key, listener, operated, shown
+from lib.identity import answer, body, enter
+from lib.web_wire import WebWire, web_port
+from lib.wire import Closed, Msg, Wire
 from oracle import scenario, table
 from tls_scenarios import certs
-from web_wire import WebWire, web_port
-from wire import Closed, Msg, Wire
 
 
 def outcome(trial, wire):

@@ -6,8 +6,8 @@ import pathlib
 import re
 import signal
 
-import mqtt_wire as mq
-from mqtt_wire import MqttWire, connect_packet, mqtt_block, mqtt_port, number, packet, publish_packet, string
+from lib import mqtt_wire as mq
+from lib.mqtt_wire import MqttWire, connect_packet, mqtt_block, mqtt_port, number, packet, publish_packet, string
 from oracle import scenario, table
 
 USERS = """

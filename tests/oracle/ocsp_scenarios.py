@@ -4,11 +4,11 @@ import os
 import socket
 import ssl
 
-from certs import Certs
+from lib.certs import Certs
+from lib.responder import Responder
+from lib.server import HANG_S, Server, until
+from lib.wire import Closed, Msg, Wire
 from oracle import scenario, table
-from responder import Responder
-from server import HANG_S, Server, until
-from wire import Closed, Msg, Wire
 
 USERS = "accounts { SYS { users: [ {user: sys, password: p} ] } }\nsystem_account: SYS\n"
 

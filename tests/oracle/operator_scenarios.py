@@ -6,7 +6,6 @@ import time
 import urllib.error
 import urllib.request
 
-from identity import answer, body
 from identity_scenarios import (
     Desk,
     app,
@@ -23,9 +22,10 @@ from identity_scenarios import (
     system_user,
     user_info,
 )
+from lib.identity import answer, body
+from lib.server import until
+from lib.wire import Wire
 from oracle import scenario
-from server import until
-from wire import Wire
 
 FULL = "{ type: full, dir: $HW_TEST_DIR }"
 ALONE = {"jetstream": False, "fresh": True}

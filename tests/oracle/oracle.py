@@ -9,12 +9,12 @@ import argparse, difflib, functools, glob, importlib.util, json, multiprocessing
 from collections import Counter
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "lib"))
-sys.path.insert(0, HERE)
-from results import Results, add_options, is_chosen  # noqa: E402
-from server import Server  # noqa: E402
-from wire import Closed, Msg, Wire  # noqa: E402
-import errors, processes  # noqa: E402
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+from lib.results import Results, add_options, is_chosen  # noqa: E402
+from lib.server import Server  # noqa: E402
+from lib.wire import Closed, Msg, Wire  # noqa: E402
+import errors  # noqa: E402
+from lib import processes  # noqa: E402
 
 Wire.take_s = 10
 SCENARIOS = []

@@ -5,7 +5,7 @@ Not compared: ack floors once pending messages were removed (2.15.1 moves them b
 import json, os, random
 
 from oracle import scenario, table, clean
-from wire import Msg
+from lib.wire import Msg
 
 SUBJECTS = ["s.a", "s.b", "s.a.x", "s.b.x", "s.c.y.z", "s.a.y", "t.a", "t.b.x"]
 PATTERNS = ["s.>", "s.*", "s.*.x", "s.a.>", "s.a", "t.>", ">", "*.a", "s.b.*", "nope", "s..a", "s.*.*.z"]

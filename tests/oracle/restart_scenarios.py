@@ -5,7 +5,7 @@ which 2.15.1 takes for an empty stream when it is started again; NAKs without a 
 import json, os, time
 
 from oracle import clean, scenario, table
-from wire import Wire
+from lib.wire import Wire
 from random_scenarios import BUSY_CONSUMER, BUSY_STREAM, CONFIGS, Random, some
 
 MESSAGES_MAX = 120
@@ -95,7 +95,6 @@ def busy(trial, name, seed):
 FIRST, COUNT = (int(n) for n in os.environ.get("RESTART_SEEDS", "1 6").split())
 table("restarts", [(f"seed {seed}", seed) for seed in range(FIRST, FIRST + COUNT)], walk, fresh=True)
 table("restarts", [(f"busy seed {seed}", seed) for seed in range(FIRST, FIRST + COUNT)], busy, fresh=True)
-
 
 SECOND = 10 ** 9
 

@@ -1,9 +1,9 @@
 """Snapshot and restore: the protocol itself. Archives differ in their bytes, so what is compared is who says what when."""
 import json, random, time
 
-import archive
+from lib import archive
 from oracle import Msg, scenario, table
-from wire import Wire
+from lib.wire import Wire
 
 
 def ask(trial, body, stream="S"):

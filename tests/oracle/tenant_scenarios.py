@@ -3,7 +3,6 @@
 import functools
 import json
 
-from identity import enter
 from identity_scenarios import (
     Desk,
     app,
@@ -13,8 +12,9 @@ from identity_scenarios import (
     key,
     operator,
 )
+from lib.identity import enter
+from lib.wire import Closed, Wire
 from oracle import scenario, table
-from wire import Closed, Wire
 
 ALONE = {"jetstream": False, "fresh": True, "monitor": True}
 LEAF_PORT = 'leafnodes { listen: "127.0.0.1:-1" }\n'

@@ -6,11 +6,11 @@ import shutil
 import ssl
 import tempfile
 
-from certs import Certs
-from identity import body
 from identity_scenarios import called_out, in_app
+from lib.certs import Certs
+from lib.identity import body
+from lib.wire import Closed, Wire
 from oracle import scenario, table
-from wire import Closed, Wire
 
 # Who shows what: subject, alternative names.
 PEOPLE = {

@@ -3,7 +3,7 @@ import gzip
 import json
 import re
 import batch_scenarios
-import snappy
+from lib import snappy
 from oracle import scenario, table
 
 

@@ -18,12 +18,13 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / "tests/lib"), str(ROOT / "tools")]
-import runner
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+sys.path.insert(1, str(Path(__file__).resolve().parents[2] / "tools"))
 from checking import changes, command, kinds, progress, promise, steps, unchanged
 from checking.build import EarlierBuild, Release, builds, llvm
 from checking.tally import Tally
-from server import until
+from lib import runner
+from lib.server import until
 
 # Before its second start, a stream loses its acknowledged messages.
 FORGETFUL_SERVER = """#!/bin/sh
@@ -40,12 +41,13 @@ with Server(BINARY, directory=sys.argv[1]) as server, Wire(server.port) as wire:
 PRELUDE = """
 import os, signal, socket, subprocess, sys, threading
 sys.path.insert(0, {lib!r})
-from server import Server, until
-from wire import Wire
+from lib.server import Server, until
+from lib.wire import Wire
 BINARY = {binary!r}
 """
 ONE_TEST = """
-import argparse, runner
+import argparse
+from lib import runner
 def planted(_):
     if not os.path.exists(__file__ + ".ran"):
         open(__file__ + ".ran", "w").close()
@@ -120,7 +122,7 @@ def assert_fails(ending, text):
 
 
 def write_program(options, path, text):
-    path.write_text(PRELUDE.format(lib=str(ROOT / "tests/lib"), binary=options.binary) + text)
+    path.write_text(PRELUDE.format(lib=str(ROOT / "tests"), binary=options.binary) + text)
 
 
 def verdict_of_test(options, folder, body, *flags):

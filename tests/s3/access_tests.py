@@ -8,13 +8,13 @@ from auth_tests import login, outcome, post
 from botocore.auth import S3SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
-from certs import Certs
-from deployments import ACCOUNTS, PASSWORD, USER
 from http_tests import Raw, head
-from identity import Key
+from lib.certs import Certs
+from lib.identity import Key
+from lib.s3.deployments import ACCOUNTS, PASSWORD, USER
+from lib.server import until
 from port_tests import reload
 from run import test
-from server import until
 
 DENIED = "AccessDenied"
 

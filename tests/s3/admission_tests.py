@@ -19,13 +19,13 @@ import time
 from collections import Counter
 from pathlib import Path
 
-from certs import Certs
-from deployments import ACCOUNTS, MIB, USER, Response, Skip, running
 from http_tests import Raw, head
+from lib.certs import Certs
+from lib.s3.deployments import ACCOUNTS, MIB, USER, Response, Skip, running
+from lib.server import HANG_S, until
 from policy_tests import PUBLIC, fill
 from port_tests import text_of
 from run import test
-from server import HANG_S, until
 
 IS_FULL = bool(os.environ.get("S3_FULL_LOAD"))
 LIMIT_MIB, UPLOADS, DOWNLOADS, DOWNLOAD_MIB = (512, 5000, 2000, 32) if IS_FULL else (256, 300, 120, 2)

@@ -6,7 +6,7 @@ import re
 import urllib.parse
 
 from botocore.exceptions import ClientError
-from deployments import error_of
+from lib.s3.deployments import error_of
 from run import test
 
 LONG_AGO = "Sun, 06 Nov 1994 08:49:37 GMT"

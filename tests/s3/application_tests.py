@@ -4,12 +4,12 @@ import socket
 import time
 
 from auth_tests import post, signed_form
-from deployments import MIB, PASSWORD, USER, error_of, running
 from http_tests import Raw, head
+from lib.s3.deployments import MIB, PASSWORD, USER, error_of, running
+from lib.s3.programs import Programs
+from lib.server import until
 from policy_tests import DENIED, ask, fill
-from programs import Programs
 from run import test
-from server import until
 
 ENCRYPTED, STORE_KEY = {"x-amz-server-side-encryption": "AES256"}, 'max_file: 1GB, key: "0123456789abcdef0123456789abcdef"'
 

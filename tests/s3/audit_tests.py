@@ -4,12 +4,12 @@ import base64
 import json
 import re
 
-from deployments import MIB, USER, error_of
+from lib.cluster.rig import ask
+from lib.cluster.stored_keys import key
+from lib.s3.deployments import MIB, USER, error_of
+from lib.server import until
 from policy_tests import POLICY_KEY
-from rig import ask
 from run import test
-from server import until
-from stored_keys import key
 from version_tests import KEY, ONE, meta_subject, plain_bucket, put, set_versioning, update
 
 

@@ -23,11 +23,11 @@ from botocore import UNSIGNED
 from botocore.auth import S3SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
-from certs import Certs
-from deployments import ACCOUNTS, MIB, PASSWORD, USER, Response, error_of
-from identity import Key
+from lib.certs import Certs
+from lib.identity import Key
+from lib.s3.deployments import ACCOUNTS, MIB, PASSWORD, USER, Response, error_of
+from lib.server import HANG_S, until
 from run import test
-from server import HANG_S, until
 
 BCRYPT = "$2a$04$" + "N9qo8uLOickgx2ZMRZoMye" + "IjZAgcfl7p92ldGxad68LJZdL17lhWy"
 

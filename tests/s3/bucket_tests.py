@@ -5,10 +5,10 @@ import json
 from concurrent.futures import ThreadPoolExecutor
 
 from botocore.exceptions import ClientError
-from deployments import PASSWORD, USER, error_of, running
+from lib.s3.deployments import PASSWORD, USER, error_of, running
+from lib.server import until
+from lib.wire import Msg
 from run import test
-from server import until
-from wire import Msg
 
 ACCOUNTS = f"""accounts {{
   A {{ jetstream: enabled, users: [

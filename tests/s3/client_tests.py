@@ -3,13 +3,14 @@
 import json
 from pathlib import Path
 
-from deployments import PASSWORD, USER
 from full_tests import until_level_11
-from key_application import run_application
+from lib.cluster.key_application import run_application
+from lib.paths import ROOT
+from lib.s3.deployments import PASSWORD, USER
+from lib.s3.programs import Programs
+from lib.server import until
 from lifecycle_tests import PAST, keys, put_rules, rule
-from programs import ROOT, Programs
 from run import test
-from server import until
 from version_tests import ONE, history, plain_bucket, put, set_versioning, versioned_bucket
 from write_tests import read, until_chunks
 

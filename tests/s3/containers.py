@@ -18,14 +18,14 @@ import tempfile
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path += [str(ROOT / "tests" / name) for name in ("lib", "cluster", "chaos")]
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 import nats
-import processes
 import yaml
 from botocore.config import Config
-from deployments import SESSION
-from network import Machine, enter_namespaces
-from server import HANG_S, until
+from lib import processes
+from lib.network import Machine, enter_namespaces
+from lib.s3.deployments import SESSION
+from lib.server import HANG_S, until
 
 NO_NAMESPACES = 77  # the exit code
 IMAGE = dict(re.findall(r"^([A-Z]+) (.*)", (ROOT / "packaging/Containerfile").read_text(), re.M))

@@ -21,14 +21,12 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import nats
-from deployments import ACCOUNTS, MIB, PASSWORD, USER, Response, running
+from lib.cluster.rig import ask
+from lib.layer import FaultyServer
+from lib.s3.deployments import ACCOUNTS, MIB, PASSWORD, USER, Response, running
+from lib.server import HANG_S, until
 from model import Content, Register, now
-from rig import ask
 from run import test
-from server import HANG_S, until
-
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "faults"))
-from layer import FaultyServer
 
 SEED, ROUNDS = int(os.environ.get("S3_CRASH_SEED", 1)), int(os.environ.get("S3_CRASH_ROUNDS", 1))
 KEYS = [f"key-{number}" for number in range(6)]

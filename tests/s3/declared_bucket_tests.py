@@ -10,12 +10,12 @@ import tempfile
 from pathlib import Path
 
 from auth_tests import resolver
-from deployments import ACCOUNTS, PASSWORD, USER, running
-from identity import Key
-from replicas import as_operator
-from rig import ask
+from lib.cluster.replicas import as_operator
+from lib.cluster.rig import ask
+from lib.identity import Key
+from lib.s3.deployments import ACCOUNTS, PASSWORD, USER, running
+from lib.server import HANG_S, Server, until
 from run import test
-from server import HANG_S, Server, until
 
 MANUAL = (Path(__file__).parents[2] / "docs/reference/configuration.md").read_text()
 EXAMPLE = re.search(r"^    buckets: \[.*?^    \]\n", MANUAL, re.MULTILINE | re.DOTALL)[0]

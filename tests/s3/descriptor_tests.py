@@ -7,11 +7,11 @@ import resource
 import socket
 
 from admission_tests import PATIENT
-from deployments import ACCOUNTS, MIB, error_of
+from lib.s3.deployments import ACCOUNTS, MIB, error_of
+from lib.server import HANG_S, until
+from lib.wire import Wire
 from run import test
-from server import HANG_S, until
 from version_tests import KEY, history, put, versioned_bucket
-from wire import Wire
 from write_tests import make_bucket, read
 
 

@@ -1,8 +1,8 @@
 """A bucket's events, as a durable consumer gets them."""
 
-from programs import Programs
+from lib.s3.programs import Programs
+from lib.server import until
 from run import test
-from server import until
 from version_tests import ONE, meta_subject, plain_bucket, put
 
 

@@ -11,13 +11,13 @@ import threading
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 
-from deployments import ACCOUNTS, MIB, running
-from line import Line
+from lib.cluster.rig import ask, hold_port, store
+from lib.line import Line
+from lib.s3.deployments import ACCOUNTS, MIB, running
+from lib.server import HANG_S, until
+from lib.wire import Msg
 from model import Content, Register, now
-from rig import ask, hold_port, store
 from run import test
-from server import HANG_S, until
-from wire import Msg
 from write_tests import CHUNK, b64, etag, make_bucket, until_chunks
 
 ABSENT = {"If-None-Match": "*"}

@@ -3,11 +3,11 @@
 import os
 import types
 
-from deployments import MIB, Servers
-from regions import SuperCluster
-from rig import ask, hold_port
+from lib.cluster.regions import SuperCluster
+from lib.cluster.rig import ask, hold_port
+from lib.s3.deployments import MIB, Servers
+from lib.server import until
 from run import test
-from server import until
 
 
 def two_regions(context):

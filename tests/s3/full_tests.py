@@ -5,12 +5,12 @@ import json
 import os
 import struct
 
-from clocks import give_clock
-from deployments import MIB, error_of, running
-from programs import Programs
-from rig import ask
+from lib.cluster.clocks import give_clock
+from lib.cluster.rig import ask
+from lib.s3.deployments import MIB, error_of, running
+from lib.s3.programs import Programs
+from lib.server import until
 from run import Skip, test
-from server import until
 from version_tests import meta_subject
 from write_tests import make_bucket, until_chunks
 

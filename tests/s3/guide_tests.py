@@ -7,13 +7,13 @@ import sys
 import tempfile
 from pathlib import Path
 
-from deployments import MIB, PASSWORD, USER, Context
-from processes import Process
-from programs import ROOT, Programs
-from redis_server import Redis
+from lib.paths import ROOT
+from lib.processes import Process
+from lib.s3.deployments import MIB, PASSWORD, USER, Context
+from lib.s3.programs import Programs
+from lib.s3.redis_server import Redis
+from lib.server import HANG_S, free_port
 from run import test
-
-from server import HANG_S, free_port
 
 END_JOBS = "trap 'kill $(jobs -p) 2>/dev/null || :' EXIT\n"
 NATS_JS = """node --input-type=module <<'END'

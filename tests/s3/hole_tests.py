@@ -3,9 +3,9 @@
 import os
 from pathlib import Path
 
+from lib.cluster.stored_keys import until_level
+from lib.server import until
 from run import test
-from server import until
-from stored_keys import until_level
 
 
 def scale_down(servers):

@@ -19,9 +19,9 @@ from xml.etree import ElementTree
 
 import botocore.session
 from botocore.exceptions import ClientError
-from deployments import ACCOUNTS, MIB, PASSWORD, SESSION, USER, Response
+from lib.s3.deployments import ACCOUNTS, MIB, PASSWORD, SESSION, USER, Response
+from lib.server import HANG_S, until
 from run import test
-from server import HANG_S, until
 
 PUBLIC = f"no_auth_user: {USER}\n"
 

@@ -7,11 +7,11 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
 
-from deployments import error_of
 from full_tests import until_level_11
-from programs import Programs
+from lib.s3.deployments import error_of
+from lib.s3.programs import Programs
+from lib.server import until
 from run import test
-from server import until
 from version_tests import ONE, history, listed, plain_bucket, put, set_setting, update, versioned_bucket
 from write_tests import make_bucket, until_chunks
 

@@ -7,9 +7,9 @@ import random
 import urllib.parse
 from concurrent.futures import ThreadPoolExecutor
 
-from deployments import error_of
+from lib.s3.deployments import error_of
+from lib.server import until
 from run import test
-from server import until
 
 PIECES = ["a", "b", "ab", "/", "/", "-", ".", "0", "4", " ", "+", "%", "&<", "\n", "é", "ÿ", "\uffee", "😀"]
 DELIMITERS = ["", "/", "/", "a", "ab", "é", "//", " "]

@@ -5,9 +5,8 @@ import os
 import subprocess
 from pathlib import Path
 
-from network import Machine, become_router, ip
-
-from server import HANG_S
+from lib.network import Machine, become_router, ip
+from lib.server import HANG_S
 
 HOMES = Path("/run/machines")
 OUTSIDE = "10.0.0.1"

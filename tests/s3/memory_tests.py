@@ -8,9 +8,9 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from admission_tests import PATIENT
-from deployments import ACCOUNTS, MIB, USER, Skip
+from lib.s3.deployments import ACCOUNTS, MIB, USER, Skip
+from lib.server import HANG_S
 from run import test
-from server import HANG_S
 
 CHUNK, CLIENTS, PEAK_BYTES_MAX = 128 * 1024, 200, 300 * 1000 * 1000
 

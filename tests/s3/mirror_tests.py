@@ -1,9 +1,9 @@
 """Mirrors of buckets: what they serve after an absence, and after their promotion."""
 
-from deployments import error_of
+from lib.s3.deployments import error_of
+from lib.server import until
 from multipart_tests import END, A, B, Upload, chunks_of, state, subjects, until_messages
 from run import test
-from server import until
 
 
 def configure(servers, verb, bucket, **config):

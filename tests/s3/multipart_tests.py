@@ -17,11 +17,11 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from botocore.exceptions import ClientError
-from deployments import MIB, PASSWORD, USER, error_of
+from lib.paths import ROOT
+from lib.s3.deployments import MIB, PASSWORD, USER, error_of
+from lib.server import HANG_S, until
 from run import test
-from server import HANG_S, until
 
-ROOT = Path(__file__).resolve().parents[2]
 CHUNK = 128 * 1024
 # Parts that may come before another one. None ends with a whole chunk, or a whole block of SHA-256.
 A, B, C = (random.Random(seed).randbytes(5 * MIB + 1000 * seed + 1) for seed in (1, 2, 3))

@@ -8,13 +8,13 @@ import tempfile
 import types
 
 from client_tests import JAVA, SOURCES
-from programs import ROOT
-from regions import SuperCluster
-from replicas import as_operator
-from rig import ask
+from lib.cluster.regions import SuperCluster
+from lib.cluster.replicas import as_operator
+from lib.cluster.rig import ask
+from lib.cluster.stored_keys import key, until_level
+from lib.paths import ROOT
+from lib.server import HANG_S, until
 from run import test
-from server import HANG_S, until
-from stored_keys import key, until_level
 
 PROGRAMS = ROOT / "tests/cluster/watchers"
 DECLARED = """buckets: [{ name: sessions, kind: kv, history: 5, ttl: "1m" }, { name: site, ttl: "14d" },

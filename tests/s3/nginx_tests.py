@@ -19,13 +19,13 @@ from pathlib import Path
 
 from boto3.s3.transfer import TransferConfig
 from botocore.exceptions import ClientError, IncompleteReadError, ResponseStreamingError
-from deployments import MIB, Servers
 from failover_tests import ABSENT, succeed, with_stalls
-from processes import Process
-from programs import ROOT
-from rig import hold_port
+from lib.cluster.rig import hold_port
+from lib.paths import ROOT
+from lib.processes import Process
+from lib.s3.deployments import MIB, Servers
+from lib.server import HANG_S, until
 from run import test
-from server import HANG_S, until
 from write_tests import make_bucket, read
 
 

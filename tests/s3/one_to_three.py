@@ -9,11 +9,10 @@ import subprocess
 import sys
 from pathlib import Path
 
+from lib.patient import nats
+from lib.server import until
 from machines import HOMES, Machines
-from patient import nats
 from production import HOME, HOSTS, ONE_TO_THREE, Operator, connect, scrape
-
-from server import until
 
 REPORT = random.Random(1).randbytes(300_000)  # the same in both processes
 

@@ -2,9 +2,9 @@
 
 import subprocess
 
-from deployments import PASSWORD, USER
+from lib.s3.deployments import PASSWORD, USER
+from lib.server import HANG_S, until
 from run import test
-from server import HANG_S, until
 
 
 @test()

@@ -5,13 +5,13 @@ import json
 
 from auth_tests import outcome, post
 from botocore import UNSIGNED
-from deployments import ACCOUNTS, PASSWORD, USER, error_of
-from identity import Key
+from lib.cluster.stored_keys import key, until_level
+from lib.identity import Key
+from lib.s3.deployments import ACCOUNTS, PASSWORD, USER, error_of
+from lib.s3.programs import Programs
+from lib.server import until
 from port_tests import reload
-from programs import Programs
 from run import test
-from server import until
-from stored_keys import key, until_level
 from version_tests import set_setting
 
 DENIED, POLICY_KEY = "AccessDenied", "_holdwater.s3.policy"

@@ -16,13 +16,13 @@ import tempfile
 import urllib.request
 from pathlib import Path
 
-from certs import Certs
-from deployments import ACCOUNTS, PASSWORD, USER, Skip, running
+from lib.certs import Certs
+from lib.paths import ROOT
+from lib.s3.deployments import ACCOUNTS, PASSWORD, USER, Skip, running
+from lib.server import HANG_S, Server, free_port, until
+from lib.wire import Wire
 from run import test
-from server import HANG_S, Server, free_port, until
-from wire import Wire
 
-ROOT = Path(__file__).resolve().parents[2]
 SYSTEM = {"user": "sys", "pass": "sys"}
 PUBLIC = f"no_auth_user: {USER}"
 
@@ -325,7 +325,6 @@ sed -n '/^    east=/,/kill -STOP/p' run.log >printed
 until fail_over --from east --to west --dry-run | grep -A1 'cannot be reached'; do sleep 0.2; done
 ./run failover --help
 """
-
 
 # The README's commands: $1 starts the servers, $2 follows in another terminal, and $3 is its program, which never
 # ends. curl repeats a request that gets 503, because an election can take long on a busy machine.

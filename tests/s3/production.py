@@ -14,12 +14,11 @@ from pathlib import Path
 
 import yaml
 from botocore.config import Config
-from deployments import SESSION
+from lib.patient import nats
+from lib.s3.deployments import SESSION
+from lib.server import HANG_S, Server, until
 from machines import HOMES, Machines
 from page import ROOT, blocks
-from patient import nats
-
-from server import HANG_S, Server, until
 
 HOSTS = [f"n{n}.example" for n in range(1, 6)]
 HOME = HOMES / "laptop"

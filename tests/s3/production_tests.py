@@ -6,11 +6,10 @@ import sys
 import tempfile
 from pathlib import Path
 
-from certs import Certs
-from programs import ROOT
+from lib.certs import Certs
+from lib.paths import ROOT
+from lib.server import HANG_S
 from run import Skip, test
-
-from server import HANG_S
 
 UNSHARE = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
 
@@ -31,7 +30,7 @@ def run_with_package(context, script):
     with tempfile.TemporaryDirectory(prefix="hw-s3-") as folder:
         run(ROOT / "packaging/assemble", build, "--only-deb", folder, DPKG_DEB_COMPRESSOR_TYPE="none")
         Certs(folder).make("s3", names="DNS:s3.example")
-        modules = ":".join(f"{ROOT}/tests/{name}" for name in ("lib", "cluster", "newcomer", "chaos"))
+        modules = f"{ROOT}/tests:{ROOT}/tests/newcomer"
         env = ["env", "-i", "PATH=/usr/sbin:/usr/bin", f"PYTHONPATH={modules}", f"HANG_S={HANG_S}"]
         run(*as_root, *env, *UNSHARE, sys.executable, "-B", ROOT / "tests/s3" / script, context.binary, folder)
 

@@ -12,10 +12,10 @@ import socket
 import subprocess
 import zlib
 
-from deployments import ACCOUNTS, MIB, PASSWORD, USER, Skip, error_of
+from lib.s3.deployments import ACCOUNTS, MIB, PASSWORD, USER, Skip, error_of
+from lib.server import HANG_S, until
 from nats.js.api import ObjectMeta
 from run import test
-from server import HANG_S, until
 
 NATS_CLI = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../.deps/nats")
 CHUNK = 128 * 1024

@@ -6,11 +6,10 @@ import shutil
 import sys
 from pathlib import Path
 
+from lib.cluster.runbook import PAGE, commands_by_section
+from lib.server import Server
 from machines import HOMES, Machines
 from production import HOME, HOSTS, PROFILE, s3_client
-from runbook import PAGE, commands_by_section
-
-from server import Server
 
 AS_BACKUP_ADMINISTRATOR = "export AWS_ACCESS_KEY_ID=backup AWS_SECRET_ACCESS_KEY=backup-secret AWS_CA_BUNDLE=/etc/ssl/certs/ca-certificates.crt"
 SET_UP = """

@@ -13,18 +13,17 @@ from concurrent.futures import ThreadPoolExecutor
 from unittest import TestCase
 
 import nats
-from deployments import PASSWORD, USER
-from processes import Process
-from programs import ROOT, Programs
-from redis_server import Redis
+from from_redis.redis_bucket import BucketError, RedisBucket, decode_key, encode_key
+from lib.cluster.rig import ask, store
+from lib.paths import ROOT
+from lib.processes import Process
+from lib.s3.deployments import PASSWORD, USER
+from lib.s3.programs import Programs
+from lib.s3.redis_server import Redis
+from lib.server import HANG_S, until
 from redis_source_tests import stop
 from redis_tests import BUCKET, command, ends_with, in_background, until_said, value_of
-from rig import ask, store
 from run import test
-from server import HANG_S, until
-
-sys.path.append(str(ROOT / "examples/python"))
-from from_redis.redis_bucket import BucketError, RedisBucket, decode_key, encode_key
 
 raises = TestCase().assertRaisesRegex
 

@@ -4,13 +4,13 @@ import contextlib
 import signal
 from pathlib import Path
 
+from lib.cluster.rig import hold_port
+from lib.s3.redis_server import Redis
+from lib.server import until
 from redis.crc import key_slot
-from redis_server import Redis
 from redis_source_tests import PRIMARY, READER, as_reader, last_revision, stop, until_link
 from redis_tests import command, ends_with, in_background, until_said, value_of
-from rig import hold_port
 from run import test
-from server import until
 
 RANGES = ((0, 5460), (5461, 10922), (10923, 16383))
 KEYS = [f"key:{n}" for n in range(600)] + ["{b}1", "{b}2", "x{b}{a}", "{}{b}", "{{b}}", "}b{", "", "é"]

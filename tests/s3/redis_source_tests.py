@@ -6,10 +6,10 @@ import socket
 import threading
 from pathlib import Path
 
-from redis_server import Redis
+from lib.s3.redis_server import Redis
+from lib.server import HANG_S, until
 from redis_tests import command, ends_with, in_background, until_said, value_of
 from run import test
-from server import HANG_S, until
 
 READER = ("--user", "reader", "on", ">word", "~*", "&*", "+@read", "+@connection", "+time", "+subscribe")
 PRIMARY = ("--repl-diskless-sync-delay", "0", "--repl-ping-replica-period", "1")

@@ -10,11 +10,11 @@ import tempfile
 import threading
 from pathlib import Path
 
-from certs import Certs
-from deployments import ACCOUNTS, PASSWORD, USER
-from redis_server import Redis
+from lib.certs import Certs
+from lib.s3.deployments import ACCOUNTS, PASSWORD, USER
+from lib.s3.redis_server import Redis
+from lib.server import HANG_S, Server, until
 from run import test
-from server import HANG_S, Server, until
 
 BUCKET = {"name": "KV_cache", "subjects": ["$KV.cache.>"], "allow_direct": True, "discard": "new", "max_msgs_per_subject": 1}
 

@@ -9,13 +9,13 @@ import threading
 import types
 from concurrent.futures import ThreadPoolExecutor, wait
 
-import archive
-from deployments import ACCOUNTS, MIB, Servers, error_of, running
-from regions import SuperCluster
-from rig import ask, hold_port
+from lib import archive
+from lib.cluster.regions import SuperCluster
+from lib.cluster.rig import ask, hold_port
+from lib.s3.deployments import ACCOUNTS, MIB, Servers, error_of, running
+from lib.server import until
+from lib.wire import Msg
 from run import test
-from server import until
-from wire import Msg
 
 
 def create(servers, bucket, at=0, **config):

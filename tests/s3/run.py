@@ -6,12 +6,14 @@
 import argparse
 import os
 import sys
+from pathlib import Path
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [HERE, os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "cluster")]
-import runner
-from deployments import SESSION, Context
-from runner import Skip  # noqa: F401
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+sys.path.append(str(Path(__file__).resolve().parents[2] / "examples/python"))
+from lib import runner
+from lib.runner import Skip  # noqa: F401
+from lib.s3.deployments import SESSION, Context
 
 
 def test(servers=(1, 3), brief=None):

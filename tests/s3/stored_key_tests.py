@@ -11,18 +11,18 @@ import textwrap
 from pathlib import Path
 
 from auth_tests import content, login, outcome, post, resolver
-from certs import Certs
-from deployments import ACCOUNTS, PASSWORD, USER, error_of
 from guide_tests import text_of
 from http_tests import Raw, head
-from identity import Key, creds, unseal
+from lib.certs import Certs
+from lib.cluster.rig import SYSTEM
+from lib.cluster.stored_keys import assert_keys, assert_logins, credentials, key, presign, run_key, until_level, verdict
+from lib.identity import Key, creds, unseal
+from lib.s3.deployments import ACCOUNTS, PASSWORD, USER, error_of
+from lib.s3.programs import Programs
+from lib.server import until
+from lib.wire import Wire
 from port_tests import reload
-from programs import Programs
-from rig import SYSTEM
 from run import test
-from server import until
-from stored_keys import assert_keys, assert_logins, credentials, key, presign, run_key, until_level, verdict
-from wire import Wire
 
 DENIED, UNKNOWN = "AccessDenied", "InvalidAccessKeyId"
 GRANTS = {"photos": "rw", "my.logs": "r", "drop_box": "w", "own": "rwo", "absent": "r"}

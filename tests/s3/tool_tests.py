@@ -11,10 +11,10 @@ import urllib.request
 from datetime import datetime
 from pathlib import Path
 
-from deployments import MIB, PASSWORD, USER, error_of
-from programs import Programs
+from lib.cluster.stored_keys import key
+from lib.s3.deployments import MIB, PASSWORD, USER, error_of
+from lib.s3.programs import Programs
 from run import test
-from stored_keys import key
 from version_tests import KEY, ONE, history, meta_subject, plain_bucket, put, set_versioning, versioned_bucket
 
 JAVASCRIPT = Path(__file__).with_name("javascript")

@@ -9,13 +9,13 @@ import uuid
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from deployments import ACCOUNTS, MIB, PASSWORD, USER, Context, error_of
 from guide_tests import run_script, script_of, text_of
-from programs import Programs
-from rig import Cluster
+from lib.cluster.rig import Cluster
+from lib.cluster.stored_keys import until_level
+from lib.s3.deployments import ACCOUNTS, MIB, PASSWORD, USER, Context, error_of
+from lib.s3.programs import Programs
+from lib.server import HANG_S, until
 from run import test
-from server import HANG_S, until
-from stored_keys import until_level
 from write_tests import CHUNK, make_bucket, read, until_chunks
 
 ONE = {"Bucket": "one"}

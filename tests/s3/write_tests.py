@@ -15,10 +15,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 import nats.js.api
 from botocore.exceptions import ClientError
-from deployments import MIB, PASSWORD, USER, error_of
-from rig import ask
+from lib.cluster.rig import ask
+from lib.s3.deployments import MIB, PASSWORD, USER, error_of
+from lib.server import HANG_S, until
 from run import test
-from server import HANG_S, until
 
 CHUNK = 128 * 1024
 NATS_CLI = os.path.join(os.path.dirname(__file__), "..", "..", ".deps", "nats")

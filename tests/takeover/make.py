@@ -11,13 +11,13 @@ import json
 import os
 import sys
 import tarfile
+from pathlib import Path
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "..", name) for name in ("blackbox", "lib")]
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from lib.server import Server
+from lib.wire import Wire
 from takeover_tests import ACCOUNTS, FIXTURE_KINDS, empty, look, small, without_birth
-from wire import Wire
-
-from server import Server
 
 
 def add(archive: tarfile.TarFile, name: str, data: bytes) -> None:

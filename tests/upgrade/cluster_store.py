@@ -5,18 +5,16 @@ import json
 import os
 import shutil
 import signal
-import sys
 import tarfile
 import tempfile
 import types
 
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
-import archive
-import replicated
-from clocks import give_clock, set_clock
-from replicas import configure, until_on, wipe
-from rig import Cluster
-from server import until
+from lib import archive
+from lib.cluster import replicated
+from lib.cluster.clocks import give_clock, set_clock
+from lib.cluster.replicas import configure, until_on, wipe
+from lib.cluster.rig import Cluster
+from lib.server import until
 
 STREAMS = ("KV_all", "ONE", "WQ")
 

@@ -6,8 +6,8 @@ import tarfile
 from pathlib import Path
 from typing import Any
 
-from server import Server, until
-from wire import Wire
+from lib.server import Server, until
+from lib.wire import Wire
 
 DEL = {"KV-Operation": "DEL"}
 LIMITS = {"discard": "new", "max_bytes": 100, "max_msgs_per_subject": 5}

@@ -4,8 +4,8 @@ them the log evacuates n3, and takes that back for n1."""
 from pathlib import Path
 
 import cluster_store
-from replicas import administer, configure, until_on
-from rig import Cluster
+from lib.cluster.replicas import administer, configure, until_on
+from lib.cluster.rig import Cluster
 
 SYSTEM_ONLY = "accounts { $SYS { users: [{user: sys, password: sys}] } }\n"
 

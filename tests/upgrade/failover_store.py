@@ -2,10 +2,10 @@
 checkpoints, and C3 behind them. Their stores are kept too, so a check is also their return."""
 
 import cluster_store
+from lib.cluster.replicas import as_operator
+from lib.cluster.rig import ask, store
+from lib.server import until
 from regions_store import Regions, with_clusters
-from replicas import as_operator
-from rig import ask, store
-from server import until
 
 SYSTEM_ACCOUNT = 'accounts { "$SYS" { users: [{user: sys, password: sys}] } }\n'
 

@@ -7,8 +7,8 @@ import tempfile
 from pathlib import Path
 
 import cluster_store  # noqa: F401 (it puts tests/cluster on the path)
-from rig import ACCOUNTS, Cluster
-from stored_keys import add_s3_port, assert_keys, key
+from lib.cluster.rig import ACCOUNTS, Cluster
+from lib.cluster.stored_keys import add_s3_port, assert_keys, key
 
 
 def prepare(binary, name):

@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import Any
 
 from deletes_store import prepare
-from server import Server
-from wire import Wire
+from lib.server import Server
+from lib.wire import Wire
 
 PAGE = 4096
 OFFLINE = 10194

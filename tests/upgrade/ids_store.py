@@ -6,8 +6,8 @@ import shutil
 import tarfile
 from pathlib import Path
 
-from server import Server, until
-from wire import Wire
+from lib.server import Server, until
+from lib.wire import Wire
 
 RECORDS = "holdwater_log_commit_records_total"
 

@@ -6,8 +6,8 @@ import tempfile
 from pathlib import Path
 
 import cluster_store
-from replicas import wipe
-from rig import Cluster, ask, store
+from lib.cluster.replicas import wipe
+from lib.cluster.rig import Cluster, ask, store
 
 
 def new_cluster(binary, name):

@@ -6,8 +6,8 @@ import tarfile
 from pathlib import Path
 from typing import Any
 
-from server import Server
-from wire import Wire
+from lib.server import Server
+from lib.wire import Wire
 
 BUCKETS = ("checkpointed", "logged")
 

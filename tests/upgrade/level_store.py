@@ -5,8 +5,8 @@ from pathlib import Path
 
 import cluster_store
 from level_tests import level_of, pin, until_level
-from rig import Cluster
-from server import until
+from lib.cluster.rig import Cluster
+from lib.server import until
 
 LEVEL = 12
 

@@ -6,8 +6,8 @@ import json
 import os
 import threading
 
-from patient import nats
-from server import HANG_S, until
+from lib.patient import nats
+from lib.server import HANG_S, until
 
 CHUNK = 128 * 1024
 TOTAL = 1000

@@ -5,8 +5,8 @@ import shutil
 import tarfile
 from pathlib import Path
 
-from server import Server, until
-from wire import Wire
+from lib.server import Server, until
+from lib.wire import Wire
 
 S = 10**9
 YEARS = 20 * 365 * 24 * 3600 * S

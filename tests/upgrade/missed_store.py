@@ -11,9 +11,9 @@ import cluster_store
 from catalog_tests import back_up_and_delete, restore
 from level_store import LEVEL, pin_all
 from level_tests import until_level
-from replicas import create_filled, until_on
-from rig import Cluster
-from server import until
+from lib.cluster.replicas import create_filled, until_on
+from lib.cluster.rig import Cluster
+from lib.server import until
 
 NO_SERVER = 2**64 - 1
 

@@ -10,10 +10,10 @@ import types
 from pathlib import Path
 
 import cluster_store  # noqa: F401 (it puts tests/cluster on the path)
-from regions import SuperCluster
-from replicas import create_filled, messages_of, until_on
-from rig import ask
-from server import until
+from lib.cluster.regions import SuperCluster
+from lib.cluster.replicas import create_filled, messages_of, until_on
+from lib.cluster.rig import ask
+from lib.server import until
 
 
 def prepare(binary):

@@ -7,8 +7,8 @@ import tarfile
 import tempfile
 from pathlib import Path
 
+from lib.cluster.stored_keys import until_level
 from s3_store import S3Cluster, texts
-from stored_keys import until_level
 
 HEADER = "x-amz-server-side-encryption"
 POLICY = {"Statement": {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::files/*"}}

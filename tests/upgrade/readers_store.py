@@ -1,8 +1,8 @@
 """Stores of a super-cluster whose streams have read replicas on n4 and n5."""
 
 import cluster_store
+from lib.cluster.rig import ask, store
 from regions_store import Regions
-from rig import ask, store
 
 
 def read_replicas_of(wire, name):

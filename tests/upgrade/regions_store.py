@@ -4,8 +4,8 @@ later as C3."""
 import json
 
 import cluster_store
-from rig import Cluster, hold_port
-from server import until
+from lib.cluster.rig import Cluster, hold_port
+from lib.server import until
 
 
 class Regions(Cluster):

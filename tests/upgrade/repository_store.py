@@ -11,10 +11,10 @@ import sys
 import tempfile
 from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 import upgrade
-from wire import Wire
-
-from server import Server
+from lib.server import Server
+from lib.wire import Wire
 
 
 def make(binary: str, name: str) -> None:

@@ -12,19 +12,19 @@ import glob
 import os
 import subprocess
 import sys
+from pathlib import Path
 from types import SimpleNamespace
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
-from rig import ask, healthy_cluster, store  # isort: skip
-import archive
-import runner
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from lib.cluster.rig import ask, healthy_cluster, store  # isort: skip
 from dedup_tests import blobs_of
 from failover_tests import IN_WEST, WEST, fail_over, until_copied, until_unreachable
 from level_tests import OWN_LEVEL, lift_pin, pin, until_level, until_refused
+from lib import archive, runner
+from lib.cluster.regions import SuperCluster
+from lib.cluster.replicas import configure, create_filled, lead_catalog_from, lead_from, messages_of, until_on, writing
+from lib.server import HANG_S, until
 from load import Load
-from regions import SuperCluster
-from replicas import configure, create_filled, lead_catalog_from, lead_from, messages_of, until_on, writing
-from server import HANG_S, until
 from status_tests import until_found, until_shown
 from versions_store import check_refusal
 

@@ -9,8 +9,8 @@ import re
 import zlib
 
 import cluster_store
-from rig import Cluster, ask, hold_port
-from server import HANG_S, until
+from lib.cluster.rig import Cluster, ask, hold_port
+from lib.server import HANG_S, until
 
 STEPS = ("saved", "logged")
 PARTS = {1: b"first" * 2**20 + b"+", 3: b"staged"}  # the first ends within a block of the SHA-256

@@ -7,8 +7,8 @@ import tarfile
 import time
 from pathlib import Path
 
-from layer import FaultyServer
-from wire import Wire
+from lib.layer import FaultyServer
+from lib.wire import Wire
 
 DAY = 86400
 

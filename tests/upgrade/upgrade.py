@@ -54,9 +54,9 @@ compressed ones, in the checkpoint and in the log behind it."""
 import argparse, base64, datetime, glob, io, itertools, json, os, shutil, subprocess, sys, tarfile, tempfile
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "faults")]
-from layer import FaultyServer  # noqa: E402
-import archive  # noqa: E402
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+from lib.layer import FaultyServer  # noqa: E402
+from lib import archive  # noqa: E402
 import cluster_store  # noqa: E402
 import deletes_store  # noqa: E402
 import evacuated_store  # noqa: E402
@@ -78,10 +78,10 @@ import removed_store  # noqa: E402
 import s3_store  # noqa: E402
 import touches_store  # noqa: E402
 import versions_store  # noqa: E402
-import runner  # noqa: E402
-from server import Server, until  # noqa: E402
-from space import files_with, until_erased  # noqa: E402
-from wire import Msg, Wire  # noqa: E402
+from lib import runner  # noqa: E402
+from lib.server import Server, until  # noqa: E402
+from lib.space import files_with, until_erased  # noqa: E402
+from lib.wire import Msg, Wire  # noqa: E402
 
 FIXTURES = os.path.join(HERE, "fixtures")
 S = 1_000_000_000

@@ -11,9 +11,9 @@ from contextlib import closing
 from pathlib import Path
 
 import cluster_store  # noqa: F401 (it puts tests/cluster on the path)
-from rig import Cluster, Member
-from server import HANG_S
-from stored_keys import add_s3_port
+from lib.cluster.rig import Cluster, Member
+from lib.cluster.stored_keys import add_s3_port
+from lib.server import HANG_S
 
 RULES = """<LifecycleConfiguration><Rule><ID>tmp</ID><Status>Enabled</Status>
 <Filter><And><Prefix>tmp/</Prefix><Tag><Key>k</Key><Value>v</Value></Tag></And></Filter>

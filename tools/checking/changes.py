@@ -16,17 +16,18 @@ RULES: dict[str, tuple[str, ...]] = {
     r".*\.[ch]": ("format", "analyse", "arm64"),
     r"(src|tests/(lib|rig|sim|takeover))/.*|meson.*": OF_THE_SERVER,
     r"src/(io/.*|base/(shared|log)\..)": ("tsan",),
-    r"src/(io|store|journal)/.*": ("crash", "faults"),
+    r"src/(io|store|journal)/.*|tests/lib/layer\.py": ("crash", "faults"),
     r"(src/(consensus|cluster|journal|store|catalog)|tests/(upgrade|cluster))/.*": (
         "rolling",
         "operations",
     ),
+    r"tests/lib/cluster/.*": ("cluster", "rolling", "operations"),
     r"(src/(auth|tls|leafnode|compression)|tests/interop)/.*": ("interop", "logins"),
     r"src/(front/http|monitor)/.*|.*console.*": ("console", "blackbox"),
     r"(examples|packaging|tools)/.*|.*\.md|run|package": (*OF_THE_MANUAL, "alerts"),
     r"tools/check.*|tests/lib/.*": ("planted",),
     r"tests/(suites|examples)\.py": ("quick", "outside"),
-    r"tests/chaos/.*": ("lives",),
+    r"tests/(chaos/.*|lib/network\.py)": ("lives",),
     r"(fuzz|src/proto)/.*": ("fuzz",),
 }
 

@@ -7,9 +7,9 @@ import re
 import threading
 import time
 
+from lib.server import until
 from life.model import ABSENT, MARKER, NOISE, TEXT, UNREADABLE, Model, Write, content_of, value_of
 from life.pipeline import SILENCE_S, status_of
-from server import until
 from workloads import WRONG_SEQUENCE, error_of, numbers
 
 DELETE, PURGE = "KV-Operation: DEL\r\n", "KV-Operation: PURGE\r\nNats-Rollup: sub\r\n"

@@ -3,10 +3,10 @@
 import json
 from datetime import UTC, datetime
 
+from lib.server import until
 from life.hosts import Host
 from life.maintenance import take_down, victims
 from nodes import Nodes
-from server import until
 
 
 def report(life, *words):

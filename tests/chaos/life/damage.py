@@ -5,13 +5,13 @@ import collections
 import contextlib
 import signal
 
-from layer import READ
-from layer import SECTOR as UNREADABLE_SECTOR
+from lib.layer import READ
+from lib.layer import SECTOR as UNREADABLE_SECTOR
+from lib.server import until
 from life.hosts import Host
 from life.model import Hole, value_of
 from life.releases import CURRENT
 from life.volume import BLOCK, SECTOR
-from server import until
 from workloads import error_of, numbers
 
 FILES = {

@@ -7,15 +7,15 @@ import signal
 import ssl
 from pathlib import Path
 
-from certs import Certs
+from lib.certs import Certs
+from lib.cluster.rig import ACCOUNTS
+from lib.network import Machine
+from lib.server import HANG_S, until
 from life import releases
+from life.memory import MemoryLimit
 from life.pipeline import Pipeline
 from life.volume import MIB, Volume
-from life.memory import MemoryLimit
-from network import Machine
 from nodes import Node
-from rig import ACCOUNTS
-from server import HANG_S, until
 
 MACHINES = range(1, 100)
 

@@ -9,13 +9,13 @@ import shutil
 import subprocess
 import time
 
+from lib.server import HANG_S, until
 from life.applications import Bucket, Jobs, Watchers
 from life.hosts import Host, Site
 from life.objects import Objects
 from life.releases import CURRENT
 from life.volume import MIB
 from nodes import Nodes
-from server import HANG_S, until
 from workloads import Clients
 
 STEPS_A_SECOND = 4  # of each application

@@ -4,12 +4,12 @@ import json
 import shutil
 import time
 
+from lib.server import until
 from life import space
 from life.applications import Bucket
 from life.hosts import Host
 from life.maintenance import take_down
 from life.volume import MIB
-from server import until
 
 KEYS_PER_MIB = 4000  # of memory: their names alone take three quarters of it
 BATCH, SAMPLE = 2000, 500

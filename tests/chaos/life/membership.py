@@ -2,10 +2,10 @@
 
 import itertools
 
+from lib.server import until
 from life.hosts import Host
 from life.life import Life
 from life.releases import CURRENT
-from server import until
 
 
 def holders(life: Life) -> set[str]:

@@ -4,9 +4,9 @@ import http.client
 import random
 from xml.etree import ElementTree
 
+from lib.server import until
 from life.applications import Application
 from life.model import ABSENT, MARKER, TEXT, UNREADABLE, Write, content_of, value_of
-from server import until
 
 BUCKET, NAMES, VERSIONS = "life-objects", 12, 40
 SIZES = (100, 5_000, 50_000, 200_000, 600_000)

@@ -3,7 +3,7 @@
 import collections
 import time
 
-from wire import Wire
+from lib.wire import Wire
 
 SILENCE_S = 3  # then a client gives up, and the outcome is unknown
 Raw = collections.namedtuple("Raw", "subject sid reply headers data")  # all bytes

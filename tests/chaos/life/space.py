@@ -2,10 +2,10 @@
 
 import itertools
 
+from lib.server import until
 from life.applications import DELETE, PURGE, Bucket, batches
 from life.releases import CURRENT
 from life.volume import MIB
-from server import until
 
 VALUE = 400_000  # bytes
 NO_SPACE = {10023, 10047, 10077}

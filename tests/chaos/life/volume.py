@@ -10,8 +10,8 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from server import until
-from volume import occupy
+from lib.server import until
+from lib.volume import occupy
 
 SECTOR, BLOCK, MIB = 512, 4096, 1 << 20
 FIBMAP, SYS_PROCESS_MADVISE, MADV_PAGEOUT = 1, 440, 21

@@ -11,15 +11,16 @@ import subprocess
 import sys
 import tempfile
 import threading
+from pathlib import Path
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "..", "lib"))
-from certs import Certs
-from identity import Key, answer, body, creds, seal, unseal
-from patient import nats
-from results import Results, add_options, is_chosen
-from server import HANG_S, Server
-from wire import Closed, Msg, Wire
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from lib.certs import Certs
+from lib.identity import Key, answer, body, creds, seal, unseal
+from lib.patient import nats
+from lib.results import Results, add_options, is_chosen
+from lib.server import HANG_S, Server
+from lib.wire import Closed, Msg, Wire
 
 HASH = "$2a$04$abcdefghijklmnopqrstuuFmEfrkTQnczNzw475xE2VhDrK1uwJiC"  # of "right"
 REFUSED = None

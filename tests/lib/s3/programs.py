@@ -7,10 +7,9 @@ import sys
 import tempfile
 from pathlib import Path
 
-from deployments import PASSWORD, USER
-from server import HANG_S
-
-ROOT = Path(__file__).resolve().parents[2]
+from lib.paths import ROOT
+from lib.s3.deployments import PASSWORD, USER
+from lib.server import HANG_S
 
 
 class Programs:

@@ -5,11 +5,11 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from rig import ask, healthy_cluster
-from server import HANG_S
-from stored_keys import run_key, until_level
+from lib.cluster.rig import ask, healthy_cluster
+from lib.cluster.stored_keys import run_key, until_level
+from lib.paths import ROOT
+from lib.server import HANG_S
 
-ROOT = Path(__file__).resolve().parents[2]
 WITHOUT_QUORUM = "max_file: 1GB, keys_without_quorum: true"
 
 

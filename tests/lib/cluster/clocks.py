@@ -2,10 +2,8 @@
 
 import os
 import struct
-import sys
 
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "faults"))
-from layer import HEAD, RULE, RULES
+from lib.layer import HEAD, RULE, RULES
 
 SHIFT_AT = 16  # in the control file
 

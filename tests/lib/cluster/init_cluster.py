@@ -6,9 +6,9 @@ import subprocess
 import urllib.request
 from pathlib import Path
 
-from rig import Cluster, Member
-from server import HANG_S, Server, free_port, until
-from wire import Wire
+from lib.cluster.rig import Cluster, Member
+from lib.server import HANG_S, Server, free_port, until
+from lib.wire import Wire
 
 
 def port_flags():

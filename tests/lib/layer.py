@@ -1,8 +1,7 @@
 """The layer of faults under a server (faults.h): rules that a test sets while the server runs, power cuts."""
-import mmap, os, struct, sys, tempfile, time
+import mmap, os, struct, tempfile, time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from server import Server  # noqa: E402
+from lib.server import Server
 
 OPEN, READ, WRITE, SYNC, SYNC_DIR, RENAME, REMOVE, CREATE, DURABLE = (1 << i for i in range(9))
 ERROR, SHORT, TORN, CUT, KILL, WAIT, FLIP, LOST, SHIFT, SECTOR, STALL = range(11)

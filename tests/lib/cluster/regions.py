@@ -13,9 +13,9 @@ import itertools
 import json
 import threading
 
-from line import Direction, Line
-from rig import ACCOUNTS, Cluster, Member, hold_port
-from server import until
+from lib.cluster.rig import ACCOUNTS, Cluster, Member, hold_port
+from lib.line import Direction, Line
+from lib.server import until
 
 
 class Gate(Direction):

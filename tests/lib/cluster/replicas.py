@@ -6,8 +6,8 @@ import shutil
 import subprocess
 import threading
 
-from rig import SYSTEM, ask, store
-from server import HANG_S, until
+from lib.cluster.rig import SYSTEM, ask, store
+from lib.server import HANG_S, until
 
 
 def configure(wire, verb, name, replicas, tags=(), **more):

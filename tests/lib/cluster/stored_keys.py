@@ -9,9 +9,9 @@ import os
 import subprocess
 import urllib.parse
 
-from rig import hold_port
-from server import HANG_S, until
-from wire import Closed
+from lib.cluster.rig import hold_port
+from lib.server import HANG_S, until
+from lib.wire import Closed
 
 
 def add_s3_port(member):

@@ -6,9 +6,10 @@ import json
 import re
 from pathlib import Path
 
-from rig import Cluster
-from server import until
 from stream_tests import is_answered, leader_of
+
+from lib.cluster.rig import Cluster
+from lib.server import until
 
 IDS = itertools.count()
 SHORT_LOG = "checkpoint_bytes: 64KB, segment_bytes: 256KB"

@@ -28,10 +28,11 @@ from botocore.awsrequest import AWSRequest
 from botocore.config import Config
 from botocore.credentials import Credentials
 from botocore.exceptions import ClientError
-from rig import Cluster, Member, hold_port
-from runner import Skip  # noqa: F401
-from server import HANG_S, until
-from wire import Wire
+
+from lib.cluster.rig import Cluster, Member, hold_port
+from lib.runner import Skip  # noqa: F401
+from lib.server import HANG_S, until
+from lib.wire import Wire
 
 USER, PASSWORD = "app", "app-secret"
 ACCOUNTS = f"""accounts {{

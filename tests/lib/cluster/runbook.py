@@ -11,10 +11,10 @@ import tempfile
 import termios
 from pathlib import Path
 
-from init_cluster import InitCluster, port_flags
-from server import HANG_S, until
+from lib.cluster.init_cluster import InitCluster, port_flags
+from lib.paths import ROOT
+from lib.server import HANG_S, until
 
-ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs/operations/recovery.md"
 PAGES = PAGE, PAGE.with_name("backup.md"), ROOT / "docs/reference/repairs.md", ROOT / "docs/reference/store-commands.md"
 AS_SYSTEM = "--context cluster/operator/nats-system.json"

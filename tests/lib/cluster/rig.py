@@ -5,15 +5,12 @@ with Cluster(context.binary) as cluster: cluster.until_whole(); cluster["n1"].wi
 import contextlib
 import http.client
 import json
-import os
 import signal
 import socket
-import sys
 import urllib.error
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from server import Server, free_port, until
-from wire import Wire
+from lib.server import Server, free_port, until
+from lib.wire import Wire
 
 
 def hold_port():

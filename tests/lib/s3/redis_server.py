@@ -7,8 +7,9 @@ import tempfile
 import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
-from rig import hold_port
-from server import HANG_S, until
+
+from lib.cluster.rig import hold_port
+from lib.server import HANG_S, until
 
 
 class Redis:

@@ -2,8 +2,8 @@
 
 import contextlib
 
-from line import Line
-from rig import Cluster, hold_port
+from lib.cluster.rig import Cluster, hold_port
+from lib.line import Line
 
 
 @contextlib.contextmanager
