@@ -4,39 +4,14 @@ import asyncio
 import json
 import subprocess
 
-from backup_tests import cli
-from identity_tests import Operated, Web
+from lib.blackbox.accounts import Operated, Web, accounts, message, service, stream
+from lib.blackbox.backups import cli
+from lib.blackbox.reloads import login, reload
 from lib.identity import Key, enter
 from lib.patient import nats
 from lib.server import HANG_S, Server, until
 from lib.wire import Msg
-from reload_tests import login, reload
 from run import test
-
-
-def accounts(*shared, importer="jetstream: enabled"):
-    """B imports all that A exports. shared: (kind, subject, more of the export, more of the import)."""
-    exports = "\n".join(f'{{{kind}: "{name}"\n {more}}}' for kind, name, more, _ in shared)
-    imports = "\n".join(
-        f'{{{kind}: {{account: A, subject: "{name}"}}\n {more}}}' for kind, name, _, more in shared
-    )
-    return f"""accounts {{
-      A {{ users: [{{user: a, password: pw}}], jetstream: enabled, exports: [{exports}] }}
-      B {{ users: [{{user: b, password: pw}}], imports: [{imports}]\n {importer} }}
-    }}\n"""
-
-
-def service(subject, export="", local=""):
-    return "service", subject, export, local
-
-
-def stream(subject, local=""):
-    return "stream", subject, "", local
-
-
-def message(wire):
-    return wire.take(lambda op: isinstance(op, Msg))
-
 
 # As docs/reference/accounts.md has it.
 JETSTREAM = (

@@ -8,7 +8,7 @@ import subprocess
 import time
 
 import boto3
-from backup_repository_tests import SMALL, TO, flip, new_site
+from lib.blackbox.repositories import SMALL, TO, flip, new_site
 from lib.fake_s3 import error
 from lib.server import HANG_S, free_port, until
 from lib.wire import Wire

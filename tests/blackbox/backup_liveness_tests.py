@@ -7,8 +7,8 @@ import subprocess
 import time
 from pathlib import Path
 
-from backup_repository_tests import TO, new_site
-from init_tests import Folder
+from lib.blackbox.init import Folder
+from lib.blackbox.repositories import TO, new_site
 from lib.fake_s3 import error
 from lib.server import HANG_S, Server, until
 from run import test

@@ -1,96 +1,17 @@
 """Backups into a repository in S3 or a folder: what is sent, what is kept, and what comes back."""
 
-import base64
-import contextlib
-import datetime
 import itertools
-import json
 import os
 import random
-import shutil
 import signal
 import subprocess
-import tempfile
 from pathlib import Path
 
-from lib.fake_s3 import FakeS3, error
+from lib.blackbox.repositories import KEEP_TWO, SECRET, SMALL, TO, flip, new_site, now
+from lib.fake_s3 import error
 from lib.server import Server, free_port, until
 from lib.wire import Wire
 from run import test
-
-SMALL = "segment_bytes: 1M\ncheckpoint_bytes: 1000000\n"
-SECRET = "the/secret+key"
-TO = "s3://bucket/hw"
-KEEP_TWO = "--keep", "1ns"
-
-
-class Site:
-    """A server with one stream, whose backups go to TO. That lies in `folder`."""
-
-    def __init__(self, server, s3):
-        self.server, self.s3, self.values = server, s3, {}
-        self.store, self.folder = Path(server.dir, "store"), s3.root / "bucket/hw"
-        self.env = {name: value for name, value in os.environ.items() if not name.startswith("AWS_")}
-        self.env.update(HOME=str(s3.root), AWS_ENDPOINT_URL=s3.url, AWS_ACCESS_KEY_ID="id", AWS_SECRET_ACCESS_KEY=SECRET)
-
-    def put(self, *keys, size=100):
-        with Wire(self.server.port) as wire:
-            wire.api("STREAM.CREATE.S", {"name": "S", "subjects": ["s.>"], "max_msgs_per_subject": 1})
-            for key in keys:
-                self.values[f"s.{key}"] = value = os.urandom(size)
-                assert "error" not in json.loads(wire.request(f"s.{key}", value).data)
-
-    def segments(self):
-        return sorted(self.store.glob("**/log/*.log"), key=lambda path: int(path.stem))
-
-    def recycle(self):
-        """Overwrites a key until the segments of now have gone."""
-        old = self.segments()
-        until(lambda: self.put("hot", size=200_000) or not any(path.exists() for path in old), "recycling")
-
-    def run(self, *words, code=0):
-        done = subprocess.run([self.server.binary, *words], capture_output=True, text=True, env=self.env)
-        assert done.returncode == code and SECRET not in done.stdout + done.stderr, done
-        return json.loads(done.stdout) if "--json" in words else done.stdout + done.stderr
-
-    def back_up(self, *words, to=TO, code=0):
-        return self.run("backup", self.store, to, "--json", *words, code=code)
-
-    def backups(self):
-        return self.run("backup", "--list", TO, "--json")["backups"]
-
-    def files(self, pattern="*"):
-        return sorted(path for path in self.folder.rglob(pattern) if path.is_file())
-
-    def restored(self, *words, to=TO, code=0, says=""):
-        with tempfile.TemporaryDirectory() as folder:
-            said = self.run("restore", to, f"{folder}/store", *words, code=code)
-            assert says in said and not os.path.exists(f"{folder}/store/download"), said
-            with Server(self.server.binary, jetstream=self.server.jetstream, directory=folder) as server, Wire(server.port) as wire:
-                subjects = wire.api("STREAM.INFO.S", {"subjects_filter": ">"})["state"]["subjects"]
-                assert not server.damage_lines(), server.log_text()
-                return {one: base64.b64decode(wire.api("STREAM.MSG.GET.S", {"last_by_subj": one})["message"]["data"]) for one in subjects}
-
-    def lose_store(self):
-        self.server.kill()
-        shutil.rmtree(self.store)
-        self.values = {}
-
-
-@contextlib.contextmanager
-def new_site(context, jetstream=SMALL):
-    with Server(context.binary, "server_name: n1\n", jetstream=jetstream) as server, FakeS3(f"{server.dir}/s3") as s3:
-        yield Site(server, s3)
-
-
-def now():
-    return datetime.datetime.now(datetime.timezone.utc).isoformat()
-
-
-def flip(path, at):
-    data = bytearray(path.read_bytes())
-    data[at:at + 8] = bytes(byte ^ 0x55 for byte in data[at:at + 8])
-    path.write_bytes(data)
 
 
 @test()

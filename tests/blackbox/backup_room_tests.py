@@ -6,12 +6,11 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from backup_schedule_tests import NEVER, SYSTEM, back_up, reload, status
+from lib.blackbox.repositories import NEVER, SYSTEM, back_up, reload, status, tool
 from lib.server import Server, until
 from lib.volume import MIB, Bucket, occupy, volume
 from lib.wire import Wire
 from run import Skip, test
-from unsent_log_tests import tool
 
 REACH = "backups reach back only to "
 SMALL_FILES = "segment_bytes: 1MB\ncheckpoint_bytes: 1MB\n"

@@ -3,23 +3,19 @@
 import datetime
 import json
 import os
-import re
-import signal
 import socket
 import subprocess
 import tempfile
 import time
-import urllib.request
 from pathlib import Path
 
+from lib.blackbox.checks import find_in, flip
+from lib.blackbox.repositories import NEVER, SYSTEM, back_up, metrics, reload, serve, status, write
 from lib.server import HANG_S, Server, free_port, until
 from lib.wire import Wire
 from run import Skip, test
-from scrub_tests import find_in, flip
 
 SECRET = "very-secret"
-SYSTEM = 'server_name: n1\naccounts { "$SYS" { users: [{ user: sys, password: sys }] } }\n'
-NEVER = 'every: "90y"'  # no multiple of it passes during a test
 
 
 def s3(port):
@@ -27,49 +23,13 @@ def s3(port):
     return f'to: "s3://offsite/hw", endpoint: "http://127.0.0.1:{port}", {login}'
 
 
-def serve(context, block, **options):
-    return Server(context.binary, f"{SYSTEM}backup {{ {block} }}\n", monitor=True, **options)
-
-
-def reload(server, block):
-    conf, count = Path(server.dir, "server.conf"), server.log_text().count("Reloaded server")
-    conf.write_text(re.sub(r"backup \{.*", f"backup {{ {block} }}", conf.read_text()))
-    server.signal(signal.SIGHUP)
-    until(lambda: server.log_text().count("Reloaded server") > count, server.log_text)
-
-
-def status(server):
-    return server.get("/jsz")["backup"]
-
-
 def until_status(server, member, other_than=None):
     until(lambda: status(server).get(member) != other_than, server.log_text)
     return status(server).get(member)
 
 
-def metrics(server):
-    with urllib.request.urlopen(server.monitor + "/metrics", timeout=HANG_S) as response:
-        found = re.findall(r"^holdwater_backup_(\w+)\S* (\d+)$", response.read().decode(), re.M)
-    return {name: int(value) for name, value in found}
-
-
 def seconds(text):
     return datetime.datetime.fromisoformat(text).timestamp()
-
-
-def write(server, count=1, size=10):
-    with Wire(server.port) as wire:
-        assert "error" not in wire.api("STREAM.CREATE.S", {"name": "S"})
-        for _ in range(count):
-            assert b"error" not in wire.request("S", os.urandom(size)).data
-
-
-def back_up(server, code=0):
-    login = {"NATS_URL": server.url, "NATS_USER": "sys", "NATS_PASSWORD": "sys"}
-    words = [server.binary, "backup", "--cluster"]
-    done = subprocess.run(words, env=os.environ | login, capture_output=True, text=True)
-    assert done.returncode == code, done
-    return done.stdout
 
 
 @test()

@@ -9,9 +9,8 @@ import subprocess
 import threading
 from pathlib import Path
 
-from backup_repository_tests import KEEP_TWO, SMALL, TO, new_site, now
-from backup_schedule_tests import back_up, metrics, serve, write
 from lib import fake_s3
+from lib.blackbox.repositories import KEEP_TWO, SMALL, TO, back_up, metrics, new_site, now, serve, write
 from lib.fake_s3 import error
 from lib.server import HANG_S, Server, until
 from lib.wire import Wire

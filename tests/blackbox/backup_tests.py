@@ -1,83 +1,11 @@
 """Backups: of streams with the genuine server and the CLI, in both directions; of whole stores, also of one in use."""
-import datetime, glob, json, os, subprocess, sys, tempfile, threading, time
+import datetime, glob, os, subprocess, tempfile, threading, time
 
 from lib import archive
-from run import Skip, test
+from run import test
 from lib.server import HANG_S, Server
 from lib.wire import Wire
-from lib.paths import ROOT
-
-
-def find(*names):
-    for top in (ROOT, os.environ.get("HOLDWATER_DEPS", ""), os.path.dirname(os.path.dirname(sys.executable))):
-        for name in names:
-            if top and os.path.isfile(path := os.path.join(top, name)) and os.access(path, os.X_OK):
-                return path
-    raise Skip(f"no {names[0]}")
-
-
-def genuine():
-    return find(".deps/venv/bin/nats-server", "venv/bin/nats-server", "bin/nats-server")
-
-
-def cli():
-    return find(".deps/nats", "nats", "../nats", "../../.deps/nats")
-
-
-def until(ask, seconds=HANG_S):
-    end = time.monotonic() + seconds
-    while not ask():
-        assert time.monotonic() < end, "not in time"
-        time.sleep(0.01)
-
-
-def pull(wire, consumer, batch):
-    inbox = wire.new_inbox()
-    wire.pub(f"$JS.API.CONSUMER.MSG.NEXT.S.{consumer}", json.dumps({"batch": batch}), reply=inbox)
-    return [wire.take(lambda op: getattr(op, "subject", "").startswith("s.")) for _ in range(batch)]
-
-
-def fill(wire, **config):
-    """Gaps at both ends and inside, headers, empty and large payloads, consumers with all that they can have."""
-    created = wire.api("STREAM.CREATE.S", {"name": "S", "subjects": ["s.>"], "allow_msg_ttl": True, **config})
-    assert "error" not in created, created
-    for i in range(2000):
-        wire.pub(f"s.{i % 7}", f"hello {i} " * (i % 30), headers={"A": f"b{i}"} if i % 3 == 0 else None)
-    wire.flush()
-    wire.request("s.big", os.urandom(300_000))
-    wire.request("s.gone", "")
-    for seq in (1, 2, 5, 100, 1999, 2002):
-        wire.api("STREAM.MSG.DELETE.S", {"seq": seq})
-    wire.api("CONSUMER.CREATE.S.D", {"stream_name": "S", "config": {"durable_name": "D", "ack_policy": "explicit", "ack_wait": 3600 * 10**9}})
-    wire.api("CONSUMER.CREATE.S.E", {"stream_name": "S", "config": {"name": "E", "ack_policy": "none", "inactive_threshold": 3600 * 10**9}})
-    wire.api("CONSUMER.CREATE.S.A", {"stream_name": "S", "config": {"durable_name": "A", "ack_policy": "all", "filter_subject": "s.3"}})
-    for consumer in "DEA":
-        for n, msg in enumerate(pull(wire, consumer, 20)):
-            if consumer != "E" and n in (0, 1, 3, 7):
-                wire.request(msg.reply, "+ACK")
-            elif consumer == "D" and n == 5:
-                wire.pub(msg.reply, "-NAK")
-    pull(wire, "D", 1)
-
-
-def view(wire):
-    info = wire.api("STREAM.INFO.S", {"deleted_details": True})
-    seen = {"config": info.get("config"), "state": info.get("state")}
-    for consumer in "DEA":
-        info = wire.api(f"CONSUMER.INFO.S.{consumer}")
-        seen[consumer] = {key: info.get(key) for key in ("delivered", "ack_floor", "num_ack_pending", "num_redelivered", "num_pending", "config")}
-        for key in ("delivered", "ack_floor"):
-            (seen[consumer][key] or {}).pop("last_active", None)
-    for seq in (3, 4, 5, 6, 7, 31, 150, 2001, 2002):
-        seen[seq] = wire.api("STREAM.MSG.GET.S", {"seq": seq})
-    return seen
-
-
-def same(before, after, has_last_time=True):
-    if not has_last_time:  # the original takes it from the last message that is there
-        before["state"].pop("last_ts"), after["state"].pop("last_ts")
-    for key in before:
-        assert before[key] == after[key], (key, before[key], after[key])
+from lib.blackbox.backups import genuine, cli, until, pull, fill, view, same, raise_first_seq, span, give_up, is_given_up_kept, command, store_of, serve
 
 
 def pairs(context):
@@ -115,19 +43,6 @@ def restored_stream_survives_a_restart(context, conf):
             same(before, view(to_wire))
 
 
-def raise_first_seq(wire):
-    """Three messages lie below the config's first_seq."""
-    wire.api("STREAM.CREATE.S", {"name": "S", "subjects": ["s.>"]})
-    for _ in range(3):
-        wire.request("s.a", "x")
-    assert wire.api("STREAM.UPDATE.S", {"name": "S", "subjects": ["s.>"], "first_seq": 100})["config"]["first_seq"] == 100
-
-
-def span(wire, stream="S"):
-    state = wire.api(f"STREAM.INFO.{stream}")["state"]
-    return state["messages"], state["first_seq"], state["last_seq"]
-
-
 @test()
 def messages_below_first_seq_are_restored(context):
     with Server(context.binary) as server, Wire(server.port) as wire:
@@ -161,24 +76,6 @@ def a_restored_consumer_that_is_ahead_gets_the_next_message(context):
         for seq in range(2, 6):
             wire.request("s.a", str(seq))
         assert [msg.data for name in consumers for msg in pull(wire, name, 1)] == [b"2", b"4"]
-
-
-def give_up(wire):
-    """D has given up the first of two messages of an interest stream, and E has yet to get both."""
-    wire.api("STREAM.CREATE.S", {"name": "S", "subjects": ["s.>"], "retention": "interest"})
-    for name in "DE":
-        wire.api(f"CONSUMER.CREATE.S.{name}", {"stream_name": "S", "config": {"durable_name": name, "ack_policy": "explicit", "ack_wait": 3600 * 10**9, "max_deliver": 2}})
-    wire.request("s.a", "1"), wire.request("s.a", "2")
-    for answer in ("-NAK", "-NAK", "+ACK"):
-        wire.request(pull(wire, "D", 1)[0].reply, answer)
-    until(lambda: wire.api("CONSUMER.INFO.S.D")["num_ack_pending"] == 0)
-
-
-def is_given_up_kept(wire):
-    for msg in pull(wire, "E", 2):
-        wire.request(msg.reply, "+ACK")
-    until(lambda: "error" in wire.api("STREAM.MSG.GET.S", {"seq": 2}))
-    return span(wire) == (1, 1, 2)
 
 
 @test()
@@ -305,20 +202,6 @@ def cli_backs_up_and_restores(context):
 
 
 # --- whole stores ---
-
-def command(context, *words, code=0):
-    done = subprocess.run([context.binary, *words, "--json"], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, timeout=HANG_S)
-    assert done.returncode == code, (words, done)
-    return json.loads(done.stdout)
-
-
-def store_of(server):
-    return glob.glob(os.path.join(server.dir, "**", "SUPER.a"), recursive=True)[0].rsplit("/", 1)[0]
-
-
-def serve(context, folder):
-    """A server of a restored store: the directory is <store_dir>/jetstream."""
-    return Server(context.binary, conf=f"jetstream {{ store_dir: \"{folder}\" }}\n", jetstream=False)
 
 
 @test(workers=(1, 4))

@@ -1,40 +1,14 @@
 """Certificates that are made for nats-server work: their names, key usages and chains."""
 
-import contextlib
 import json
 import socket
 import ssl
-import tempfile
 
-from lib.certs import Certs
+from lib.blackbox.tls import admits, authority, client_tls
 from lib.identity import Key, answer, body
 from lib.server import HANG_S, Server, free_port, until
-from lib.wire import Closed, Msg, Wire
+from lib.wire import Msg, Wire
 from run import test
-
-
-@contextlib.contextmanager
-def authority():
-    with tempfile.TemporaryDirectory(prefix="hw-certs-") as folder:
-        yield Certs(folder)
-
-
-def client_tls(certs, name=None):
-    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    tls.load_verify_locations(certs["ca.pem"])
-    tls.check_hostname = False
-    if name:
-        tls.load_cert_chain(certs[name + ".pem"], certs[name + ".key"])
-    return tls
-
-
-def admits(server, certs, name):
-    try:
-        with Wire(server.port, tls=client_tls(certs, name)) as wire:
-            wire.flush()
-    except (Closed, OSError):
-        return False
-    return True
 
 
 @test()

@@ -1,22 +1,11 @@
 """check-store: finds damage in each kind of file of a store, names it, and changes nothing."""
-import glob, hashlib, json, os, shutil, subprocess
+import glob, os, shutil
 
 from run import test
-from scrub_tests import fill, find_in, flip
-from lib.server import HANG_S, Server
+from lib.blackbox.checks import fill, find_in, flip
+from lib.server import Server
 from lib.wire import Wire
-
-
-def check(context, store, code):
-    done = subprocess.run([context.binary, "check-store", store, "--json"], capture_output=True, text=True, timeout=HANG_S)
-    assert done.returncode == code, (done.returncode, done.stdout, done.stderr)
-    text = subprocess.run([context.binary, "check-store", store], capture_output=True, text=True, timeout=HANG_S)
-    assert text.returncode == code, text.stdout
-    return json.loads(done.stdout), text.stdout
-
-
-def content(store):
-    return {path: hashlib.sha256(open(path, "rb").read()).hexdigest() for path in glob.glob(store + "/**", recursive=True) if os.path.isfile(path)}
+from lib.blackbox.checks import check, content
 
 
 @test()

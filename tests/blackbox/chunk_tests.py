@@ -1,10 +1,11 @@
 """Large payloads that are equal are stored once: with real clients, over restarts, backups and damage."""
 import functools, json, os, random, subprocess, tempfile
 
-from backup_tests import cli, command, serve, store_of
-from extension_tests import play
+from lib.blackbox.backups import cli, command, serve, store_of
+from lib.blackbox.streams import play
 from run import test
-from scrub_tests import SYSTEM, find_in, flip, scrub, until
+from lib.blackbox.checks import SYSTEM, find_in, flip, scrub
+from lib.server import until
 from lib.server import Server
 from lib.space import SMALL
 from lib.wire import Wire

@@ -1,9 +1,10 @@
 """Encryption at rest: keys at a start and at a reload, what stands on disk, tools without and with the key."""
-import glob, hashlib, json, os, re, shutil, signal, subprocess, tempfile
+import glob, json, os, re, shutil, signal, subprocess, tempfile
 
 from run import test
 from lib.server import HANG_S, Server, until
 from lib.wire import Wire
+from lib.blackbox.checks import content
 
 MARKER = b"MARKER-of-what-nobody-may-read"
 
@@ -11,10 +12,6 @@ MARKER = b"MARKER-of-what-nobody-may-read"
 def block(key=None, before=None, cipher=None):
     lines = [("key", key), ("prev_key", before), ("cipher", cipher)]
     return " checkpoint_bytes: 200000, segment_bytes: 8MB\n" + "".join(f' {name}: "{value}"\n' for name, value in lines if value)
-
-
-def content(store):
-    return {path: hashlib.sha256(open(path, "rb").read()).hexdigest() for path in glob.glob(store + "/**", recursive=True) if os.path.isfile(path)}
 
 
 def has_marker(store):

@@ -4,12 +4,12 @@ import contextlib
 import json
 import time
 
-from certificate_tests import authority
-from identity_tests import Operated, Web, comes_in
+from lib.blackbox.accounts import Operated, Web, comes_in
+from lib.blackbox.starts import checked
+from lib.blackbox.tls import authority
 from lib.identity import Key, answer, b64, body, creds, enter
 from lib.server import HANG_S, Server, free_port, until
 from lib.wire import Msg
-from process_tests import checked
 from run import test
 
 

@@ -5,9 +5,9 @@ import socket
 import tempfile
 import urllib.error
 
+from lib.blackbox.starts import checked
 from lib.server import HANG_S, Server, until
 from lib.wire import Wire
-from process_tests import checked
 from run import test
 
 

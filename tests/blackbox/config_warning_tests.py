@@ -5,9 +5,9 @@ import resource
 import subprocess
 import tempfile
 
+from lib.blackbox.starts import checked
 from lib.server import HANG_S, Server, until
 from lib.wire import Wire
-from process_tests import checked
 from run import test
 
 OWN = '{name: east, url: "nats://127.0.0.1:7222"}'

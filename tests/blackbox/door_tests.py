@@ -4,13 +4,13 @@ import json
 import socket
 import ssl
 
+from lib.blackbox.reloads import reload
+from lib.blackbox.tls import made, trusting
 from lib.identity import Key
 from lib.server import HANG_S, Server
 from lib.web_wire import WebWire, web_port
 from lib.wire import Wire
-from reload_tests import reload
 from run import test
-from tls_tests import made, trusting
 
 WEB = 'websocket { listen: "127.0.0.1:-1", no_tls: true, %s }\n'
 

@@ -1,30 +1,12 @@
 """The extensions (docs/reference/extensions.md), asked with nats-py."""
 import asyncio, base64, json, os, time
-from run import Skip, test
+from run import test
 from lib.server import HANG_S, Server, until as until_now
 from lib.wire import Wire
-
-try:
-    from lib.patient import nats
-    from nats.js.api import KeyValueConfig, ObjectStoreConfig, StreamConfig
-    from nats.js.errors import APIError
-except ImportError:
-    nats = None
-
-
-def play(story, server, *args):
-    """Runs the coroutine with a connection of its own."""
-    if nats is None:
-        raise Skip("nats-py is not installed")
-
-    async def run():
-        nc = await nats.connect(server.url)
-        try:
-            return await story(nc, *args)
-        finally:
-            await nc.close()
-
-    return asyncio.run(run())
+from lib.patient import nats
+from nats.js.api import KeyValueConfig, ObjectStoreConfig, StreamConfig
+from nats.js.errors import APIError
+from lib.blackbox.streams import play
 
 
 async def ask(nc, subject, body=b"", headers=None):

@@ -5,13 +5,12 @@ import json
 import os
 import signal
 
-from identity_tests import Operated
+from lib.blackbox.accounts import Operated, conf_with, reload
+from lib.blackbox.tls import is_refused, made, trusting
 from lib.identity import Key
 from lib.server import HANG_S, Server, until
 from lib.wire import Msg, Wire
-from resolver_tests import conf_with, reload
 from run import test
-from tls_tests import is_refused, made, trusting
 
 
 def conf_of(server):

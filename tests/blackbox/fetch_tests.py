@@ -13,8 +13,8 @@ import sys
 import tempfile
 import threading
 
-from certificate_tests import admits, authority
-from identity_tests import comes_in
+from lib.blackbox.accounts import comes_in
+from lib.blackbox.tls import admits, authority
 from lib.identity import Key
 from lib.responder import Responder
 from lib.server import HANG_S, Server, free_port

@@ -3,9 +3,9 @@
 import json
 import re
 
+from lib.blackbox.starts import checked
 from lib.paths import ROOT
 from lib.server import Server
-from process_tests import checked
 from run import test
 
 

@@ -9,11 +9,11 @@ import subprocess
 import urllib.error
 
 from lib.archive import restore, snapshot
+from lib.blackbox.checks import SYSTEM, scrub
 from lib.server import Server, until
 from lib.volume import MIB, OUT_OF_SPACE, Bucket, another_program, volume
 from lib.wire import Wire
 from run import test
-from scrub_tests import SYSTEM, scrub
 
 SIZE = 128 * MIB
 NO_LIMIT = "max_file_store: 10GB\n"

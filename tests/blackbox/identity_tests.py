@@ -1,31 +1,20 @@
 """Keys and tokens instead of passwords."""
-import http.server
 import os
 import shutil
 import signal
 import socket
-import ssl
 import subprocess
 import tempfile
-import threading
 import time
 
-from backup_tests import cli
+from lib.blackbox.accounts import Operated, Web, comes_in
+from lib.blackbox.backups import cli
+from lib.blackbox.starts import checked
 from lib.certs import Certs
 from lib.identity import Key, answer, body, creds, enter
 from lib.server import HANG_S, Server, free_port, until
-from lib.wire import Closed, Wire
-from process_tests import checked
+from lib.wire import Wire
 from run import test
-
-
-def comes_in(server, *args, **options):
-    with enter(server.port, *args, **options) as wire:
-        try:
-            wire.flush()
-            return True
-        except (Closed, ConnectionError):
-            return False
 
 
 @test()
@@ -65,27 +54,6 @@ def leafnodes_come_in_with_keys(context, conf):
                 until(lambda: f'authentication error - Nkey "{stranger.public}"' in hub.log_text(), hub.log_text)
 
 
-class Operated:
-    """An operator, its system account and one other, with a server that knows them."""
-
-    def __init__(self, context, resolver="MEMORY", more="", **options):
-        self.operator, self.system, self.app, self.user = Key("O"), Key("A"), Key("A"), Key("U")
-        rows = {self.system: self.operator.account(self.system, "SYS"), self.app: self.token()}
-        self.conf = (f"operator: {self.operator.operator()}\nsystem_account: {self.system.public}\nresolver: {resolver}\n"
-                     "resolver_preload: { " + ", ".join(f"{key.public}: {token}" for key, token in rows.items()) + " }\n" + more)
-        self.server = Server(context.binary, conf=self.conf, **options)
-
-    def token(self, **claims):
-        return self.operator.account(self.app, "APP", limits={"mem_storage": -1, "disk_storage": -1, **claims.pop("limits", {})}, **claims)
-
-    def enter(self, account=None, **options):
-        return enter(self.server.port, self.user, (account or self.app).user(self.user), **options)
-
-    def ask(self, subject, body=""):
-        with self.enter(self.system) as wire:
-            return wire.request(subject, body)
-
-
 @test(workers=(1, 2))
 def streams_of_an_account_are_there_after_a_restart(context, conf):
     world = Operated(context, more=conf, resolver="{ type: full, dir: $HW_ACCOUNTS }")
@@ -112,41 +80,6 @@ def a_credentials_file_opens_for_the_command_line_client(context):
         file.flush()
         done = subprocess.run([cli(), "--server", server.url, "--creds", file.name, "pub", "a.b", "x"], capture_output=True, text=True, timeout=HANG_S)
         assert done.returncode == 0, done
-
-
-class Web:
-    """Serves tokens of accounts, and notes what it is asked for."""
-
-    def __init__(self, world, certs=None):
-        self.asked, self.pages = [], {world.system.public: world.operator.account(world.system, "SYS"), world.app.public: world.token()}
-        web = self
-
-        class Handler(http.server.BaseHTTPRequestHandler):
-            def do_GET(self):
-                web.asked.append(self.path.removeprefix("/jwt/"))
-                page = web.pages.get(web.asked[-1], "").encode()
-                self.send_response(200 if page else 404)
-                self.send_header("Content-Length", str(len(page)))
-                self.end_headers()
-                self.wfile.write(page)
-
-            def log_message(self, *_):
-                pass
-
-        self.server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-        self.server.socket.listen(128)
-        if certs:
-            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-            context.load_cert_chain(certs["server.pem"], certs["server.key"])
-            self.server.socket = context.wrap_socket(self.server.socket, server_side=True)
-        threading.Thread(target=self.server.serve_forever, daemon=True).start()
-        scheme = "https" if certs else "http"
-        self.conf = (f"operator: {world.operator.operator()}\nsystem_account: {world.system.public}\n"
-                     f'resolver: URL("{scheme}://127.0.0.1:{self.server.server_address[1]}/jwt/")\n')
-
-    def close(self):
-        self.server.shutdown()
-        self.server.server_close()
 
 
 @test()

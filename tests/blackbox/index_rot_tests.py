@@ -10,11 +10,11 @@ import urllib.error
 import urllib.request
 from pathlib import Path
 
-from index_tests import ENCRYPTED, NO_MOVES, index_files, publish
+from lib.blackbox.checks import SYSTEM, scrub
+from lib.blackbox.index_files import ENCRYPTED, NO_MOVES, index_files, publish
 from lib.server import HANG_S, Server, until
 from lib.wire import Wire
 from run import test
-from scrub_tests import SYSTEM, scrub
 
 KEYS = 9216
 LAZY = NO_MOVES + " index_check_bytes: 1\n scrub: off\n"

@@ -8,7 +8,8 @@ import ssl
 import subprocess
 from pathlib import Path
 
-from init_tests import ENV, ROOT, Folder, get
+from lib.blackbox.init import ENV, Folder, get
+from lib.paths import ROOT
 from lib.processes import Process
 from lib.server import HANG_S, free_port, until
 from lib.wire import Wire

@@ -6,10 +6,10 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from backup_tests import cli, genuine
+from lib.blackbox.backups import cli, genuine
+from lib.blackbox.streams import create, error_of, stopped
 from lib.server import HANG_S, Server, until
 from lib.wire import Wire
-from origin_tests import create, error_of, stopped
 from run import test
 
 FAR = 10**14

@@ -4,17 +4,12 @@ import base64
 import json
 import os
 
+from lib.blackbox.reloads import accounts, login, reload, restart_with
 from lib.server import Server, until
 from lib.wire import Msg
-from reload_tests import login, reload
 from run import test
 
 LONG_ACKS = "feature_flags { js_ack_fc_v2: true }\n"
-
-
-def accounts(*names, jetstream="enabled"):
-    rows = (f"{name} {{ jetstream: {jetstream}, users: [ {{ user: {name}, password: pw }} ] }}" for name in names)
-    return f"accounts {{ {', '.join(rows)} }}\n"
 
 
 def must(wire, subject, body):
@@ -49,12 +44,6 @@ def pull(wire):
 def usage(wire):
     info = wire.api("INFO")
     return [info[name] for name in ("storage", "reserved_storage", "streams", "consumers")]
-
-
-def restart_with(server, conf, text):
-    server.stop()
-    server.conf = f"{conf}# changes\n{text}"
-    server.start()
 
 
 @test(workers=(1, 3))

@@ -1,22 +1,10 @@
 """Options of leafnode links: compression at a reload, isolation, the time for the first INFO."""
 
-from leafnode_tests import is_message, listen, port_of
-from lib.server import HANG_S, Server, free_port, until
+from lib.blackbox.leafnodes import hub_block, is_message, listen, node, port_of, remote_block
+from lib.blackbox.reloads import reload
+from lib.server import HANG_S, free_port, until
 from lib.wire import Wire
-from reload_tests import reload
 from run import test
-
-
-def node(context, block):
-    return Server(context.binary, f"# changes\nleafnodes {{ {block} }}\n", jetstream=False, monitor=True)
-
-
-def hub_block(port, more=""):
-    return f'listen: "127.0.0.1:{port}"\n{more}\n'
-
-
-def remote_block(port, more=""):
-    return f'reconnect: "20ms", remotes: [{{url: "nats://127.0.0.1:{port}"\n{more}}}]\n'
 
 
 def links(server):

@@ -8,11 +8,12 @@ import ssl
 import struct
 import termios
 
-from backup_tests import genuine
+from lib.blackbox.backups import genuine
+from lib.blackbox.leafnodes import is_message, listen, port_of
+from lib.blackbox.tls import made
 from lib.server import HANG_S, Server, free_port, until
 from lib.wire import Msg, Wire
 from run import test
-from tls_tests import made
 
 
 class Leaf:
@@ -118,16 +119,6 @@ def a_leafnode_that_is_reset_while_it_is_paused_loses_nothing_that_had_arrived(c
         assert (stored := wire.request("s").data).endswith(b":%d}" % (count + 1)), stored
 
 
-def port_of(listener):
-    return listener.getsockname()[1]
-
-
-def listen():
-    listener = socket.create_server(("127.0.0.1", 0))
-    listener.settimeout(HANG_S)
-    return listener
-
-
 @test()
 def a_remote_tries_the_address_of_a_hub_whose_certificate_lacks_the_name_of_another(context):
     with made() as certs:
@@ -187,10 +178,6 @@ def a_remote_that_has_broken_permissions_comes_again_for_the_new_ones(context):
                 if select.select([hub], [], [], 0)[0]:
                     return
             raise AssertionError("it stays away")
-
-
-def is_message(op):
-    return isinstance(op, Msg)
 
 
 @test()

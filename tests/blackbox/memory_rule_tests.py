@@ -8,11 +8,11 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from backup_schedule_tests import NEVER, SYSTEM, back_up, status
+from lib.blackbox.reloads import reload
+from lib.blackbox.repositories import NEVER, SYSTEM, back_up, status
 from lib.memory_limit import BUCKET, FULL, LIMIT, SMALL_SEGMENTS, check_keys, key, name, peak, publish_all, puts, set_limit, with_ids
 from lib.server import HANG_S, Server, until
 from lib.wire import Wire
-from reload_tests import reload
 from run import test
 
 HOUR = 3600 * 10**9

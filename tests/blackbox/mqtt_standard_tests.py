@@ -1,10 +1,10 @@
 """Rules of MQTT 3.1.1 about order, topics, passwords and what is sent again."""
 
 from lib import mqtt_wire as mq
+from lib.blackbox.mqtt import broker, state
 from lib.mqtt_wire import MqttWire, device, mqtt_port
 from lib.server import until
 from lib.wire import Wire
-from mqtt_tests import broker, state
 from run import test
 
 BACKLOG = 40

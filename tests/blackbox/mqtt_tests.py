@@ -10,28 +10,18 @@ import tempfile
 import threading
 
 import paho.mqtt.client as paho
-from backup_tests import genuine
 from lib import mqtt_wire as mq
+from lib.blackbox.backups import genuine
+from lib.blackbox.mqtt import PATIENT, broker, state
+from lib.blackbox.reloads import reload
 from lib.certs import Certs
 from lib.identity import Key, answer, body
 from lib.mqtt_wire import MqttWire, Publish, connect_packet, device, mqtt_block, mqtt_port, publish_packet
 from lib.server import HANG_S, Server, until
 from lib.wire import Msg, Wire
-from reload_tests import reload
 from run import test
 
-PATIENT = 'ack_wait: "1h"\n'
 HASH_OF_P = "$2a$04$abcdefghijklmnopqrstuudMegMbPN37MbpdEfAtP66w1z0RBCtLG"
-
-
-def broker(context, more="", conf="", **options):
-    conf = "workers: 3\n" + mqtt_block(PATIENT + more) + conf
-    return Server(context.binary, conf=conf, monitor=True, **options)
-
-
-def state(server, stream):
-    with Wire(server.port) as wire:
-        return wire.api(f"STREAM.INFO.$MQTT_{stream}")["state"]
 
 
 @contextlib.contextmanager

@@ -5,7 +5,7 @@ import subprocess
 import tempfile
 import urllib.error
 
-from leaf_option_tests import hub_block, node, remote_block
+from lib.blackbox.leafnodes import hub_block, node, remote_block
 from lib.server import Server, free_port, until
 from lib.wire import Wire
 from run import test

@@ -2,20 +2,14 @@
 without an error, and nothing is copied twice."""
 
 import base64
-import contextlib
 import shutil
 import subprocess
 
-from backup_tests import cli, genuine
+from lib.blackbox.backups import back_up_and_delete, cli, genuine
+from lib.blackbox.streams import create, error_of, stopped
 from lib.server import HANG_S, Server, free_port, until
 from lib.wire import Wire
-from restore_tests import back_up_and_delete
 from run import test
-
-
-def create(wire, name, **config):
-    answer = wire.api(f"STREAM.CREATE.{name}", {"name": name, **config})
-    assert "error" not in answer, answer
 
 
 def fill(wire, stream, numbers):
@@ -34,20 +28,9 @@ def until_has(wire, stream, numbers):
     assert numbers_in(wire, stream) == list(numbers), (stream, numbers_in(wire, stream))
 
 
-def error_of(wire, mirror):
-    return wire.api(f"STREAM.INFO.{mirror}")["mirror"].get("error", {}).get("description", "")
-
-
 def until_stopped(wire, mirror, numbers):
     until(lambda: "create it again" in error_of(wire, mirror), lambda: wire.api(f"STREAM.INFO.{mirror}"))
     assert numbers_in(wire, mirror) == list(numbers)
-
-
-@contextlib.contextmanager
-def stopped(server):
-    server.stop()
-    yield
-    server.start()
 
 
 def go_back_behind_a_leafnode(context, hub_binary, origins):

@@ -5,13 +5,13 @@ import select
 import socket
 import threading
 
+from lib.blackbox.reloads import reload
+from lib.blackbox.tls import made, trusting
 from lib.mqtt_wire import MqttWire, mqtt_port
 from lib.server import HANG_S, Server, until
 from lib.web_wire import WebWire, web_port
 from lib.wire import Closed, Wire
-from reload_tests import reload
 from run import test
-from tls_tests import made, trusting
 
 LISTEN = 'listen: "127.0.0.1:-1"'
 PATIENT = 'authorization { timeout: "10m" }'

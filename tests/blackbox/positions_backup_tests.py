@@ -2,11 +2,11 @@
 
 import os
 
-from index_tests import ENCRYPTED, NO_MOVES, SMALL_SEGMENTS, check, index_files, with_recycled_log
+from lib.blackbox.checks import run
+from lib.blackbox.index_files import ENCRYPTED, NO_MOVES, SMALL_SEGMENTS, check, index_files, with_recycled_log
 from lib.server import Server
 from lib.wire import Wire
 from run import test
-from store_command_tests import run
 
 
 def restore_after(context, damage, lines=""):

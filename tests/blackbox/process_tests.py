@@ -4,24 +4,7 @@ from lib.identity import Key
 from run import test
 from lib.server import HANG_S, Server, free_port, until
 from lib.wire import Msg, Wire
-
-
-def command(context, *args, env=None, name=None):
-    with tempfile.TemporaryDirectory(prefix="hw-name-") as folder:
-        binary = context.binary
-        if name:
-            binary = os.path.join(folder, name)
-            os.symlink(context.binary, binary)
-        done = subprocess.run([binary, *args], capture_output=True, text=True, timeout=HANG_S, env=dict(os.environ, **(env or {})))
-    return done.returncode, done.stdout, done.stderr
-
-
-def checked(context, text, *args):
-    with tempfile.NamedTemporaryFile("w", suffix=".conf") as file:
-        file.write(text)
-        file.flush()
-        code, out, err = command(context, "-t", "-c", file.name, *args)
-        return code, (out + err).replace(file.name, "FILE")
+from lib.blackbox.starts import command, checked
 
 
 @test()

@@ -1,12 +1,12 @@
 """While a large store is read at the start: /healthz says so, clients wait at the door and are let in, signals are heeded."""
 import glob, json, os, re, signal, socket, threading, time, urllib.error, urllib.request
 
-from late_account_tests import accounts, restart_with
-from reload_tests import login
-from lib.processes import Process
+from lib.blackbox.reloads import accounts, restart_with
+from lib.blackbox.reloads import login
 from run import test
 from lib.server import HANG_S, Server, free_port, until
 from lib.wire import Wire
+from lib.blackbox.starts import health, launch
 
 MESSAGES = 500_000
 RECORD_HEADER_BYTES, RECORD_INDEX_AT = 40, 16
@@ -21,23 +21,6 @@ def fill(server):
             if i % 10_000 == 9000:
                 wire.api("STREAM.INFO.S")
         until(lambda: wire.api("STREAM.INFO.S")["state"]["messages"] == MESSAGES, "the messages")
-
-
-def health(port, query=""):
-    try:
-        with urllib.request.urlopen(f"http://127.0.0.1:{port}/healthz{query}") as response:
-            return response.status, json.loads(response.read())
-    except urllib.error.HTTPError as error:
-        return error.code, json.loads(error.read())
-    except (OSError, ValueError):
-        return 0, {}
-
-
-def launch(context, server, port, monitor):
-    conf = f"{server.dir}/again.conf"
-    with open(conf, "w") as file:
-        file.write('listen: "127.0.0.1:%d"\nhttp: "127.0.0.1:%d"\njetstream { store_dir: "%s/store", checkpoint_bytes: 4G }\n' % (port, monitor, server.dir))
-    return Process([context.binary, "-c", conf], f"{server.dir}/again.log")
 
 
 @test(heavy=True)

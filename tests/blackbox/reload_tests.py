@@ -1,30 +1,13 @@
 """A reload applies all that can change while the server runs, and names the rest."""
 import json
 import re
-import signal
 
-from lib.server import HANG_S, Server, until
+from lib.blackbox.reloads import login, reload
+from lib.server import HANG_S, Server
 from lib.wire import Msg, Wire
 from run import test
 
 ACCOUNT = "  %s { jetstream { max_file: %s }, users: [ { user: %s, password: pw } ] }\n"
-
-
-def reload(server, text, count=[0]):
-    """Writes the end of the configuration anew and waits until it is in effect."""
-    path = f"{server.dir}/server.conf"
-    with open(path) as file:
-        whole = file.read()
-    count[0] += 1
-    head = whole.split("# changes\n")[0]
-    with open(path, "w") as file:
-        file.write(f"{head}# changes\n{text}\nserver_metadata {{ turn: \"{count[0]}\" }}\n")
-    server.signal(signal.SIGHUP)
-    until(lambda: server.get("/varz").get("metadata", {}).get("turn") == str(count[0]), "the reload")
-
-
-def login(server, user):
-    return Wire(server.port, {"user": user, "pass": "pw"})
 
 
 def limit(server, user):

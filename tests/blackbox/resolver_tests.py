@@ -3,11 +3,10 @@
 import json
 import os
 import re
-import signal
 import threading
 import time
 
-from identity_tests import Operated, Web, comes_in
+from lib.blackbox.accounts import Operated, Web, comes_in, conf_with, reload
 from lib.identity import Key
 from lib.server import HANG_S, Server, until
 from lib.wire import Msg
@@ -170,22 +169,6 @@ def exporters_that_stay_missing_do_not_starve_the_search_for_others(context):
         lets_in(world, world.app)
         until(lambda: set(exporters) <= set(web.asked), "a search for each exporter")
     web.close()
-
-
-def reload(server, conf, said):
-    count = server.log_text().count(said)
-    with open(f"{server.dir}/server.conf", "w") as file:
-        file.write(conf)
-    server.signal(signal.SIGHUP)
-    until(lambda: server.log_text().count(said) > count, server.log_text)
-
-
-def conf_with(world, tokens):
-    """The configuration, with further accounts at the end of resolver_preload."""
-    with open(f"{world.server.dir}/server.conf") as file:
-        head, preload = file.read().split("resolver_preload: {")
-    rows = "".join(f", {account.public}: {token}" for account, token in tokens.items())
-    return head + "resolver_preload: {" + preload.replace(" }", rows + " }", 1)
 
 
 def fail_to_reload(server, conf):

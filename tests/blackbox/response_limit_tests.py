@@ -1,8 +1,8 @@
 """The memory for open requests to another account has a limit that can be raised."""
 
-from account_tests import accounts, message, service
+from lib.blackbox.accounts import accounts, message, service
+from lib.blackbox.reloads import login, reload
 from lib.server import Server, until
-from reload_tests import login, reload
 from run import test
 
 

@@ -5,7 +5,8 @@ import json
 import re
 from pathlib import Path
 
-from init_tests import ENV, ROOT, Folder
+from lib.blackbox.init import ENV, Folder
+from lib.paths import ROOT
 from lib.processes import Process
 from lib.server import HANG_S, free_port
 from run import test

@@ -5,8 +5,8 @@ import glob
 import subprocess
 import time
 
-from backup_tests import cli, genuine, store_of
 from lib import archive
+from lib.blackbox.backups import back_up_and_delete, cli, genuine, store_of
 from lib.server import HANG_S, Server, until
 from lib.wire import Wire
 from run import test
@@ -20,18 +20,6 @@ def last(wire, subject, stream="S"):
 
 def headers_of(message):
     return base64.b64decode(message.get("hdrs", "")).decode()
-
-
-def back_up_and_delete(wire, stream="S"):
-    """Returns what restores it through a wire."""
-    response, whole, _ = archive.snapshot(wire, stream)
-    wire.api(f"STREAM.DELETE.{stream}")
-
-    def restore(to):
-        answer = archive.restore(to, stream, whole, response["config"], response["state"])
-        assert "error" not in answer, answer
-
-    return restore
 
 
 @test()

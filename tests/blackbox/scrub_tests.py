@@ -4,45 +4,7 @@ import base64, contextlib, glob, json, os, subprocess
 from run import test
 from lib.server import Server, until
 from lib.wire import Msg, Wire
-
-SYSTEM = "accounts { $SYS { users: [ {user: admin, password: pw} ] } }\n"
-ADMIN = {"user": "admin", "pass": "pw"}
-
-
-def scrub(server):
-    """One whole pass; what is known after it."""
-    with Wire(server.port, ADMIN) as wire:
-        before = json.loads(wire.request("$SYS.REQ.SERVER.PING.SCRUBZ").data)["data"]["passes"]
-        assert json.loads(wire.request("$SYS.REQ.SERVER.PING.SCRUB").data)["data"]["started"] is True
-    return until(lambda: (s := server.get("/scrubz"))["passes"] > before and s, "the end of the pass")
-
-
-def flip(path, at, bits=0x30):
-    with open(path, "r+b") as file:
-        file.seek(at)
-        byte = file.read(1)[0]
-        file.seek(at)
-        file.write(bytes([byte ^ bits]))
-
-
-def fill(wire, streams="ST", count=300, bytes_each=10_000):
-    """Messages of several streams, one after the other in the log."""
-    for name in streams:
-        wire.api(f"STREAM.CREATE.{name}", {"name": name, "subjects": [f"{name}.>"], "allow_direct": True})
-    for i in range(1, count + 1):
-        for name in streams:
-            wire.pub(f"{name}.{i % 5}", f"<{name}{i}>" + "x" * bytes_each)
-        if i % 50 == 0:
-            wire.api("STREAM.INFO.S")
-    for name in streams:
-        wire.request(f"{name}.end", "end")
-
-
-def find_in(path, text):
-    with open(path, "rb") as file:
-        at = file.read().find(text)
-    assert at >= 0, (path, text)
-    return at
+from lib.blackbox.checks import SYSTEM, scrub, flip, fill, find_in
 
 
 def block_after(path, at):

@@ -9,7 +9,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from backup_tests import genuine
+from lib.blackbox.backups import genuine
 from lib.server import HANG_S, Server, until
 from lib.space import SMALL
 from lib.wire import Wire

@@ -1,33 +1,12 @@
 """backup, restore and check-store when they are cut short or given the wrong folders: what they leave, and what they say."""
 
 import os
-import resource
-import signal
-import subprocess
 from contextlib import contextmanager
 
-from lib.server import HANG_S, Server
+from lib.blackbox.checks import run
+from lib.server import Server
 from lib.wire import Wire
 from run import test
-
-
-def run(server, *words, code=0, file_bytes=None):
-    """What the command says. file_bytes: no file may grow larger, as on a full disk."""
-
-    def limit():
-        signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
-        resource.setrlimit(resource.RLIMIT_FSIZE, (file_bytes, file_bytes))
-
-    done = subprocess.run(
-        [server.binary, *words],
-        capture_output=True,
-        text=True,
-        timeout=HANG_S,
-        preexec_fn=limit if file_bytes else None,
-        check=False,
-    )
-    assert done.returncode == code, done
-    return done.stdout + done.stderr
 
 
 @contextmanager

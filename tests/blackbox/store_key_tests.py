@@ -1,6 +1,6 @@
 """The file with a store's key, after it has been through a note or an editor."""
 
-from init_tests import Folder
+from lib.blackbox.init import Folder
 from lib.server import Server
 from run import test
 

@@ -10,11 +10,12 @@ import subprocess
 import tarfile
 import tempfile
 
-from backup_tests import command, fill, genuine, give_up, is_given_up_kept, raise_first_seq, same, span, until, view
-from lib.server import HANG_S, Server
+from lib.blackbox.backups import command, fill, genuine, give_up, is_given_up_kept, raise_first_seq, same, span, until, view
+from lib.blackbox.starts import health, launch
+from lib.blackbox.takeover import ACCOUNTS, FIXTURE_KINDS, HOUR, consumer, created, empty, look, stream, take, without_birth
+from lib.server import HANG_S, Server, free_port
 from lib.server import until as until_now
 from lib.wire import Wire
-from recovery_tests import free_port, health, launch
 from run import Skip, test
 
 
@@ -144,33 +145,6 @@ def a_batch_whose_last_message_was_erased_is_taken_over(context):
 
 # --- every kind of stream ---
 
-ACCOUNTS = """accounts {
-  A { jetstream: enabled, users: [ {user: a, password: a} ] }
-  B { jetstream: enabled, users: [ {user: b, password: b} ] }
-}
-no_auth_user: a
-"""
-HOUR = 3600 * 10**9
-
-
-def created(answer):
-    assert "error" not in answer, answer
-    return answer
-
-
-def stream(wire, name, **config):
-    return created(wire.api(f"STREAM.CREATE.{name}", {"name": name, **config}))
-
-
-def consumer(wire, name, consumer, **config):
-    created(wire.api(f"CONSUMER.CREATE.{name}.{consumer}", {"stream_name": name, "config": {"durable_name": consumer, "ack_policy": "explicit", "ack_wait": HOUR, **config}}))
-
-
-def take(wire, name, consumer, batch):
-    inbox = wire.new_inbox()
-    wire.pub(f"$JS.API.CONSUMER.MSG.NEXT.{name}.{consumer}", json.dumps({"batch": batch}), reply=inbox)
-    return [wire.take(lambda op: getattr(op, "reply", None) and op.reply.startswith("$JS.ACK.")) for _ in range(batch)]
-
 
 def plain(wire, compression="none"):
     """Gaps at both ends and inside, several blocks, large and empty messages."""
@@ -197,19 +171,6 @@ def limited(wire):
     wire.request("$KV.K.key8", "", headers={"KV-Operation": "PURGE", "Nats-Rollup": "sub"})
 
 
-def empty(wire):
-    """Only the sequences are left."""
-    stream(wire, "NEVER", subjects=["never"])
-    stream(wire, "FIRST", subjects=["first"], first_seq=5000)
-    stream(wire, "PURGED", subjects=["purged"])
-    stream(wire, "DELETED", subjects=["deleted"])
-    for i in range(25):
-        wire.request("purged", "x"), wire.request("deleted", "x")
-    created(wire.api("STREAM.PURGE.PURGED"))
-    for seq in range(25, 0, -1):
-        created(wire.api("STREAM.MSG.DELETE.DELETED", {"seq": seq}))
-
-
 def worked(wire):
     """What consumers have removed, and what they hold."""
     stream(wire, "WORK", subjects=["work.>"], retention="workqueue")
@@ -231,28 +192,6 @@ def worked(wire):
     for i in range(10):
         wire.request("$O.O.C.abc", os.urandom(128 * 1024))
     wire.request("$O.O.M.bmFtZQ==", json.dumps({"name": "name", "bucket": "O", "nuid": "abc", "size": 1280 * 1024, "chunks": 10}), headers={"Nats-Rollup": "sub"})
-
-
-def small(wire, words=60):
-    """A little of everything, in blocks of 32 KB."""
-    for name, config in (("PACKED", {"compression": "s2"}), ("PLAIN", {}), ("KV_K", {"max_msgs_per_subject": 2, "allow_rollup_hdrs": True, "deny_delete": True})):
-        stream(wire, name, subjects=[f"{name}.>"], max_bytes=120_000, **config)
-        for i in range(120):
-            wire.pub(f"{name}.{i % 20}", f"value {i} " * words, headers={"N": str(i)} if i % 5 == 0 else None)
-        wire.request(f"{name}.1", "", headers={"Nats-Rollup": "sub"} if name == "KV_K" else None)
-    for seq in (1, 2, 40, 41, 42, 110, 121):
-        created(wire.api("STREAM.MSG.DELETE.PLAIN", {"seq": seq})), created(wire.api("STREAM.MSG.DELETE.PACKED", {"seq": seq, "no_erase": True}))
-    stream(wire, "SOURCED", sources=[{"name": "PLAIN", "filter_subject": "PLAIN.3"}])
-    until(lambda: wire.api("STREAM.INFO.SOURCED")["state"]["messages"] == 6)
-    for name, retention in (("WORK", "workqueue"), ("TOLD", "interest"), ("PLAIN", "")):
-        if retention:
-            stream(wire, name, subjects=[name], retention=retention)
-        consumer(wire, name, "C")
-        for i in range(30 if retention else 0):
-            wire.request(name, str(i))
-        for n, msg in enumerate(take(wire, name, "C", 12)):
-            wire.request(msg.reply, "+ACK") if n % 3 else wire.pub(msg.reply, "-NAK")
-        take(wire, name, "C", 2)
 
 
 def timed(wire):
@@ -301,35 +240,6 @@ def publish_origins(wire, count):
         wire.request(f"origin.{i % 4}", str(i)), wire.request(f"other.{i % 2}", str(i))
     until(lambda: wire.api("STREAM.INFO.MIRROR")["state"]["last_seq"] == wire.api("STREAM.INFO.ORIGIN")["state"]["last_seq"])
     until(lambda: wire.api("STREAM.INFO.SOURCED")["state"]["messages"] * 4 == wire.api("STREAM.INFO.ORIGIN")["state"]["messages"] * 5)
-
-
-def said(config):
-    """Without what a server adds of its own, and what later versions say of what is not set."""
-    config["metadata"] = {key: value for key, value in config.get("metadata", {}).items() if not key.startswith("_nats.")}
-    return {key: value for key, value in config.items() if value}
-
-
-def look(wire):
-    """All that clients can see of the streams."""
-    seen = {}
-    for name in wire.api("STREAM.NAMES")["streams"] or []:
-        info = wire.api(f"STREAM.INFO.{name}", {"deleted_details": True, "subjects_filter": ">"})
-        state = info["state"]
-        if not state["messages"]:  # nats-server counts one where there never was any
-            state.pop("num_deleted", None), state.pop("deleted", None)
-            state.pop("first_ts")  # earlier versions begin in 1970
-        seen[name] = {"config": said(info["config"]), "created": info["created"], "state": state, "messages": {}, "consumers": {}}
-        gone = set(state.get("deleted") or [])
-        for seq in range(state["first_seq"], state["last_seq"] + 1) if state["messages"] else ():
-            if seq not in gone:
-                seen[name]["messages"][seq] = created(wire.api(f"STREAM.MSG.GET.{name}", {"seq": seq}))["message"]
-        for by in wire.api(f"CONSUMER.NAMES.{name}")["consumers"] or []:
-            info = wire.api(f"CONSUMER.INFO.{name}.{by}")
-            info["config"] = said(info["config"])
-            for key in ("delivered", "ack_floor"):
-                info[key].pop("last_active", None)
-            seen[name]["consumers"][by] = {key: info.get(key) for key in ("delivered", "ack_floor", "num_ack_pending", "num_redelivered", "num_pending", "config", "created")}
-    return seen
 
 
 def compare(before, after):
@@ -415,16 +325,6 @@ def store_of_a_killed_server_is_taken_over(context):
 
 
 # --- earlier versions ---
-
-FIXTURE_KINDS = {"plain": True, "killed": True, "aes": "key: secret, cipher: aes\n", "chacha": "key: secret\n"}
-
-
-def without_birth(seen):
-    """Of consumers: 2.10 wrote another time than it showed."""
-    for stream in seen.values():
-        for info in stream["consumers"].values():
-            del info["created"]
-    return seen
 
 
 @test()

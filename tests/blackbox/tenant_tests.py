@@ -4,12 +4,11 @@ import contextlib
 import json
 import threading
 
-from account_tests import accounts, message, service, stream
-from identity_tests import Operated, Web
+from lib.blackbox.accounts import Operated, Web, accounts, message, service, stream
+from lib.blackbox.reloads import login, reload
 from lib.identity import Key, answer, body, enter
 from lib.server import Server, until
 from lib.wire import Closed, Wire
-from reload_tests import login, reload
 from run import test
 
 NEXT, GET = "$JS.API.CONSUMER.MSG.NEXT.S.C", "$JS.API.DIRECT.GET.S.orders.none"

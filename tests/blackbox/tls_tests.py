@@ -4,54 +4,20 @@ import contextlib
 import datetime
 import json
 import os
-import shutil
 import socket
 import ssl
 import subprocess
 import tempfile
 import urllib.request
 
-from lib.certs import Certs
+from lib.blackbox.accounts import message
+from lib.blackbox.reloads import reload
+from lib.blackbox.tls import is_refused, made, trusting
 from lib.responder import Responder
 from lib.server import HANG_S, Server, until
 from lib.web_wire import WebWire, web_port
 from lib.wire import Closed, Msg, Wire
-from reload_tests import reload
 from run import test
-
-
-@contextlib.contextmanager
-def made(*names):
-    folder = tempfile.mkdtemp(prefix="hw-certs-")
-    try:
-        certs = Certs(folder)
-        for name in ("server", *names):
-            certs.make(name)
-        yield certs
-    finally:
-        shutil.rmtree(folder)
-
-
-def trusting(certs, name=None, first_version=ssl.TLSVersion.TLSv1_2, last_version=ssl.TLSVersion.TLSv1_3):
-    """What a client brings: NAME is the certificate that it shows."""
-    context = ssl.create_default_context(cafile=certs[certs.authority + ".pem"])
-    context.minimum_version, context.maximum_version = first_version, last_version
-    if name:
-        context.load_cert_chain(certs[name + ".pem"], certs[name + ".key"])
-    return context
-
-
-def message(wire):
-    return wire.take(lambda op: isinstance(op, Msg))
-
-
-def is_refused(server, port=None, **how):
-    try:
-        with Wire(port or server.port, **how) as wire:
-            wire.flush()
-    except (Closed, ssl.SSLError, ConnectionError):
-        return True
-    return False
 
 
 @test(workers=(1, 4))

@@ -7,8 +7,8 @@ import subprocess
 from contextlib import contextmanager
 from pathlib import Path
 
-from check_tests import check, content
 from lib.archive import crc32c
+from lib.blackbox.checks import check, content
 from lib.server import HANG_S, Server
 from lib.wire import Wire
 from run import test

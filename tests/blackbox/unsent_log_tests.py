@@ -4,11 +4,10 @@ import contextlib
 import datetime
 import json
 import os
-import subprocess
 import tempfile
 from pathlib import Path
 
-from backup_schedule_tests import NEVER, back_up, reload, serve
+from lib.blackbox.repositories import NEVER, back_up, reload, serve, tool
 from lib.server import until
 from lib.volume import MIB, Bucket, volume
 from lib.wire import Wire
@@ -53,13 +52,6 @@ def held(server):
     with Wire(server.port, {"user": "sys", "pass": "sys"}) as wire:
         answer = json.loads(wire.request("$SYS.REQ.SERVER.PING.BACKUPZ").data)
     return answer["data"]["unsent_log_bytes"]
-
-
-def tool(server, *words, code=0):
-    words = [server.binary, *words, "-c", f"{server.dir}/server.conf", "--json"]
-    done = subprocess.run(words, capture_output=True, text=True, check=False)
-    assert done.returncode == code, done
-    return json.loads(done.stdout)
 
 
 def restore(server, at, *words, code=0):

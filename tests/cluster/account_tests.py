@@ -6,13 +6,13 @@ import itertools
 import json
 import threading
 
+from lib.cluster.messages import add_leafnode_ports, end, is_known, leafnode, login, settle, take
 from lib.cluster.replicas import create_filled, lead_from, messages_of, until_on, wipe
 from lib.cluster.rig import Cluster, ask, healthy_cluster, store
 from lib.identity import Key, enter
 from lib.patient import nats
 from lib.server import Server, free_port, until
 from lib.wire import Closed, Wire
-from message_tests import add_leafnode_ports, end, is_known, settle, take
 from run import test
 
 ACCOUNTS = """
@@ -34,10 +34,6 @@ accounts {
 }
 """
 NUMBERS = itertools.count(1_000_000)
-
-
-def login(server, user):
-    return Wire(server.port, {"user": user, "pass": "p"})
 
 
 def until_heard(senders, listeners):
@@ -70,11 +66,6 @@ def check_service(responder, requesters):
         assert request.data == b"%d" % number and '"acc":"B"' in request.headers
         responder.pub(request.reply, "answer")
         assert [(op.subject, op.data) for op in take(wire)] == [(inbox, b"answer")]
-
-
-def leafnode(context, name, url):
-    conf = f'server_name: {name}\nleafnodes {{ remotes: [{{ url: "nats://{url}" }}] }}\n'
-    return Server(context.binary, conf, jetstream=False)
 
 
 @test()

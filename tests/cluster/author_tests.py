@@ -4,21 +4,20 @@ import base64
 import re
 from pathlib import Path
 
-from backup_tests import back_up
-from failover_tests import IN_WEST, fail_over, until_copied
+from lib.cluster.backups import back_up, cluster_with_bucket, logged
+from lib.cluster.failover import IN_WEST, fail_over, until_copied
+from lib.cluster.links import OlderLine, put_behind
+from lib.cluster.messages import login
 from lib.cluster.regions import SuperCluster
 from lib.cluster.replicated import create, lead
 from lib.cluster.rig import Cluster, ask, healthy_cluster, hold_port, store
 from lib.cluster.stored_keys import key, until_level
+from lib.cluster.stream_restores import restore
 from lib.identity import Key, creds, enter
 from lib.mqtt_wire import device, mqtt_block
 from lib.server import Server, until
 from lib.wire import Wire
-from line_tests import put_behind
-from older_peer_tests import OlderLine
 from run import test
-from stream_restore_tests import restore
-from undo_tests import cluster_with_bucket, logged
 
 AUDIT = {"holdwater.audit": "true"}
 FORGED = {"HW-Author": "boss"}
@@ -34,10 +33,6 @@ accounts {
 }
 no_auth_user: ann
 """
-
-
-def login(member, user):
-    return Wire(member.port, {"user": user, "pass": "p"})
 
 
 def add_stream(wire, name, **config):

@@ -1,45 +1,17 @@
 """Each host of a cluster restores itself from a repository, and all come to the same point."""
 
-import contextlib
 import json
 import os
 import subprocess
-import tempfile
 import time
 from pathlib import Path
 
 from lib.cluster.replicas import administer, create_filled, messages_of, until_on, wipe
+from lib.cluster.repositories import as_admin, filled_cluster, tool
 from lib.cluster.rig import ACCOUNTS, SYSTEM, healthy_cluster, store
 from lib.server import HANG_S, Server, until
 from lib.wire import Wire
 from run import test
-
-
-def tool(member, *words, code=0):
-    done = subprocess.run([member.binary, *words, "-c", f"{member.dir}/server.conf", "--json"], capture_output=True, text=True)
-    assert done.returncode == code, done
-    return json.loads(done.stdout)
-
-
-def as_admin(member, *words, code=0):
-    login = {"NATS_URL": member.url, "NATS_USER": "sys", "NATS_PASSWORD": "sys"}
-    done = subprocess.run([member.binary, *words], env=os.environ | login, capture_output=True, text=True)
-    assert done.returncode == code, done
-    return done.stdout
-
-
-@contextlib.contextmanager
-def filled_cluster(context, **options):
-    """Yields it and the messages of ALL, and of ONE, which is on n3."""
-    with (
-        tempfile.TemporaryDirectory() as folder,
-        healthy_cluster(context.binary, conf=f'backup {{ to: "{folder}", every: off }}\n', **options) as cluster,
-    ):
-        with cluster["n1"].wire() as wire:
-            messages = create_filled(wire, "ALL", 3)
-            create_filled(wire, "ONE", 1, ["on:n3"])
-        until(lambda: [member.get("/jsz")["messages"] for member in cluster] == [10, 10, 20], "all replicas")
-        yield cluster, messages
 
 
 @test(only_ours=True)

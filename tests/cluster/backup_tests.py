@@ -1,48 +1,19 @@
 """Backups of a whole cluster, and a member's store without its cluster."""
 
-import contextlib
 import datetime
 import json
 import os
 import shlex
 import subprocess
-import tempfile
 from pathlib import Path
 
+from lib.cluster.backups import back_up, filled_cluster, now, tool
+from lib.cluster.commands import repair
 from lib.cluster.replicas import create_filled, lead_from, messages_of, until_on, wipe
 from lib.cluster.rig import ACCOUNTS, SYSTEM, ask, healthy_cluster, store
 from lib.server import Server, until
 from lib.wire import Wire
-from repair_command_tests import repair
 from run import test
-
-
-def tool(context, *words, code=0):
-    done = subprocess.run([context.binary, *words], capture_output=True, text=True)
-    assert done.returncode == code, done
-    return json.loads(done.stdout) if "--json" in words else done.stdout + done.stderr
-
-
-def back_up(context, member, *words, user="sys", code=0):
-    return tool(context, "backup", "--cluster", f"nats://{user}:{user}@{member.client_url}", *words, code=code)
-
-
-@contextlib.contextmanager
-def filled_cluster(context, room=""):
-    """Yields it, its backup_dir, and the messages of ALL, and of ONE, which is on n3."""
-    with (
-        tempfile.TemporaryDirectory(prefix="hw backup's ") as folder,
-        healthy_cluster(context.binary, room=f'backup_dir: "{folder}", {room}') as cluster,
-    ):
-        with cluster["n1"].wire() as wire:
-            messages = create_filled(wire, "ALL", 3)
-            create_filled(wire, "ONE", 1, ["on:n3"])
-        until(lambda: [member.get("/jsz")["messages"] for member in cluster] == [10, 10, 20], "all replicas")
-        yield cluster, folder, messages
-
-
-def now():
-    return datetime.datetime.now(datetime.timezone.utc)
 
 
 @test(only_ours=True)

@@ -5,13 +5,13 @@ import random
 import re
 import subprocess
 
-from failover_tests import interrupt_at
-from healing_tests import groups
+from lib.cluster.disks import refusal
+from lib.cluster.failover import interrupt_at
+from lib.cluster.monitoring import groups
 from lib.cluster.replicas import administer, as_operator, configure, create_filled, messages_of, until_on, writing
 from lib.cluster.replicated import publish_many
 from lib.cluster.rig import SYSTEM, healthy_cluster
 from lib.server import HANG_S, until
-from room_tests import refusal
 from run import test
 
 STREAMS = int(os.environ.get("BALANCE_STREAMS", "30"))

@@ -8,10 +8,11 @@ import tempfile
 
 from deployment import Deployment, has_mount_namespaces
 from lib.certs import Certs
+from lib.cluster.commands import repair
 from lib.cluster.replicas import administer, configure, create_filled, error_of, messages_of, until_meta, until_on, wipe
 from lib.cluster.rig import ACCOUNTS, Cluster, healthy_cluster, store
+from lib.cluster.takeover import until_unhealthy
 from lib.server import until
-from repair_command_tests import repair
 from run import Skip, test
 
 
@@ -26,10 +27,6 @@ def unstarted(cluster):
 def servers(context, size=3):
     """n1 has no routes, and the others one to n1."""
     return unstarted(Cluster(context.binary, size, jetstream=True, conf=ACCOUNTS))
-
-
-def until_unhealthy(member, text):
-    until(lambda: text in member.health()[1].get("error", ""), member.health)
 
 
 def fill_alone(member, stream="S"):

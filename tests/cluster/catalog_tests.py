@@ -1,21 +1,13 @@
 """What the catalog sees to in a whole cluster: new streams, restores, accounts and their limits."""
 
 import contextlib
-import json
 import signal
 
+from lib.cluster.backups import B, add_account, back_up_and_delete, restore
 from lib.cluster.replicas import administer, configure, create_filled, error_of, lead_from, messages_of, until_on, wipe
-from lib.cluster.rig import ACCOUNTS, Cluster, ask, healthy_cluster, store
+from lib.cluster.rig import Cluster, ask, healthy_cluster, store
 from lib.server import until
 from run import test
-
-B = {"user": "b", "pass": "b"}
-
-
-def add_account(member, jetstream="enabled"):
-    account = f"B {{ jetstream: {jetstream}, users: [{{user: b, password: b}}] }}\n  SYS {{"
-    member.reload(more=member.more.replace(ACCOUNTS, ACCOUNTS.replace("SYS {", account)))
-    member.until_logged("Reloaded")
 
 
 @test(only_ours=True)
@@ -50,25 +42,6 @@ def a_missing_consumer_has_no_responders_through_every_server(context):
             with member.wire() as wire:
                 assert wire.request("$JS.API.CONSUMER.MSG.NEXT.S.C", "1").headers.startswith("NATS/1.0 503")
                 assert wire.request("$JS.ACK.S.C.1.1.1.1.0", "+ACK").headers.startswith("NATS/1.0 503")
-
-
-def back_up_and_delete(wire, name):
-    """The request that restores it, and its chunks."""
-    wire.sub("archive")
-    backup = ask(wire, f"STREAM.SNAPSHOT.{name}", {"deliver_subject": "archive"})
-    chunks = []
-    while (chunk := wire.take(lambda op: getattr(op, "subject", "") == "archive")).data:
-        chunks.append(chunk.data)
-        if chunk.reply:
-            wire.pub(chunk.reply)
-    ask(wire, f"STREAM.DELETE.{name}")
-    return {"config": backup["config"], "state": backup["state"]}, chunks
-
-
-def restore(wire, name, request, chunks):
-    """The first answer that is not empty."""
-    subject = ask(wire, f"STREAM.RESTORE.{name}", request)["deliver_subject"]
-    return json.loads(next(filter(None, (wire.request(subject, data).data for data in [*chunks, b""]))))
 
 
 @test(only_ours=True)  # nats-server keeps an empty stream of a restore that has failed

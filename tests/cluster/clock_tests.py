@@ -1,13 +1,13 @@
 """Streams go by the time of the cluster when the clock of one server is wrong."""
 
 from lib.cluster.clocks import give_clock, set_clock
+from lib.cluster.monitoring import gauges
+from lib.cluster.read_replicas import KEY, until_current
 from lib.cluster.regions import SuperCluster
 from lib.cluster.replicas import configure
 from lib.cluster.replicated import call, create, lead, publish
 from lib.cluster.rig import Cluster, ask, store
 from lib.server import until
-from monitor_tests import gauges
-from read_replica_tests import KEY, until_current
 from run import Skip, test
 
 DAY_S = 24 * 3600

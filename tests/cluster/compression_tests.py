@@ -3,11 +3,11 @@
 import json
 import os
 
+from lib.cluster.links import put_behind
 from lib.cluster.rig import Cluster, hold_port
 from lib.line import Line
 from lib.server import until
 from lib.wire import Msg
-from line_tests import put_behind
 from run import test
 
 ORDERS = json.dumps([{"order": n, "state": "shipped", "items": [n % 7] * 5} for n in range(4000)]).encode()

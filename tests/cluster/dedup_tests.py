@@ -2,28 +2,15 @@
 
 import os
 
-from erase_tests import back_up, restore
+from lib.cluster.disks import blobs_of, until_blobs
+from lib.cluster.erasing import back_up, restore
 from lib.cluster.replicas import configure, until_on
 from lib.cluster.replicated import lead, three
 from lib.cluster.rig import healthy_cluster
 from lib.patient import nats
-from lib.server import until
 from run import test
 
 CHUNK = 128 * 1024
-
-
-def blobs_of(member):
-    """How many messages refer to blobs, and how many blobs there are."""
-    totals = member.get("/jsz").get("hw_chunks", {})
-    return totals.get("messages", 0), totals.get("chunks", 0)
-
-
-def until_blobs(members, messages, blobs):
-    until(
-        lambda: all(blobs_of(member) == (messages, blobs) for member in members),
-        lambda: [blobs_of(member) for member in members],
-    )
 
 
 async def read_from_each(cluster, objects):

@@ -4,11 +4,8 @@ import signal
 
 from lib.cluster.replicas import configure, create_filled, lead_catalog_from
 from lib.cluster.rig import ask, healthy_cluster, store
+from lib.cluster.streams import delete
 from run import test
-
-
-def delete(wire, name):
-    ask(wire, f"STREAM.DELETE.{name}", wanted=lambda answer: answer.get("error", {}).get("code", 404) == 404)
 
 
 def assert_taken(wire, verb, config):

@@ -2,28 +2,17 @@
 
 import re
 import shlex
-import shutil
 import signal
-import urllib.request
 from pathlib import Path
 
+from lib.cluster.monitoring import gauges, make_stream, metrics, view
 from lib.cluster.regions import SuperCluster
-from lib.cluster.replicas import as_operator, lead_catalog_from, lead_from
+from lib.cluster.replicas import as_operator, lead_catalog_from, lead_from, wipe
 from lib.cluster.rig import ACCOUNTS, SYSTEM, ask, healthy_cluster, store
 from lib.server import until
-from monitor_tests import gauges, make_stream
 from run import test
 
 ON_N3 = {"num_replicas": 1, "placement": {"tags": ["on:n3"]}}
-
-
-def view(member, query=""):
-    return member.get("/clusterz" + query)["cluster"]
-
-
-def metrics(member, query=""):
-    with urllib.request.urlopen(member.monitor + "/metrics" + query) as page:
-        return page.read().decode()
 
 
 def until_streams(member, wanted):
@@ -48,11 +37,6 @@ def until_warned(member, code, *texts, query="?details=true"):
 def until_ok(cluster):
     for member in cluster.running():
         until(lambda m=member: m.health("?details=true") == (200, {"status": "ok"}), lambda m=member: view(m))
-
-
-def lose_store(member):
-    member.kill()
-    shutil.rmtree(f"{member.dir}/store")
 
 
 @test(only_ours=True)
@@ -99,7 +83,7 @@ def a_stream_that_waits_for_its_store_is_named_with_a_command_that_works(context
     name = "it's$(x)"
     with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
         make_stream(wire, name, subjects=["one"], **ON_N3)
-        lose_store(cluster["n3"])
+        wipe(cluster["n3"])
         cluster["n3"].start()
         line = f"'A > {name}' is offline: n3 came back with an empty or different store. Start n3 with its old store."
         for member in cluster:
@@ -118,7 +102,7 @@ def the_last_server_with_a_store_names_the_rescue(context):
     with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
         n1, n2, n3 = cluster
         make_stream(wire)
-        lose_store(n2), lose_store(n3)
+        wipe(n2), wipe(n3)
         n2.start(), n3.start()
         cause = "no majority: n2 and n3 came back with empty or different stores"
         until_warned(n1, 503, cause, "`holdwater rescue`", query="")
@@ -184,7 +168,7 @@ def the_removal_of_a_lost_store_works_as_soon_as_it_is_offered(context):
         lead_catalog_from(cluster["n1"])
         ask(wire, "STREAM.CREATE.S", {"name": "S", **ON_N3})
         store(wire, "S", "lost")
-        lose_store(cluster["n3"])
+        wipe(cluster["n3"])
         cluster["n3"].start()
         until(lambda: "PEER.REMOVE.S" in str(view(cluster["n1"])), "the remedy")
         ask(wire, "STREAM.PEER.REMOVE.S", {"peer": "n3"})

@@ -5,30 +5,14 @@ import contextlib
 import itertools
 import json
 import os
-import struct
 
-from heal_tests import numbered, places_of
 from lib.cluster.clocks import give_clock
+from lib.cluster.disks import control, has_trouble, numbered, places_of, set_failing, set_full
 from lib.cluster.replicated import contents, create, lead, publish, publish_many, three
 from lib.cluster.rig import ACCOUNTS, Cluster
-from lib.layer import ERROR, FOREVER, HEAD, READ, RULE, SECTOR, SYNC, WRITE
+from lib.layer import FOREVER, HEAD, READ, RULE, SECTOR
 from lib.server import until
 from run import Skip, test
-
-IS_FULL_AT = 12  # in the control file
-
-
-def control(member, data, offset):
-    with open(f"{member.dir}/control", "r+b") as file:
-        os.pwrite(file.fileno(), data, offset)
-
-
-def set_full(member, is_full):
-    control(member, struct.pack("<I", is_full), IS_FULL_AT)
-
-
-def set_failing(member, is_failing):
-    control(member, RULE.pack((WRITE | SYNC) * is_failing, ERROR, 5, 0, 0, FOREVER, 0, b""), HEAD.size)
 
 
 @contextlib.contextmanager
@@ -41,11 +25,6 @@ def on_faulty_disks(context):
     with cluster:
         cluster.until_healthy()
         yield cluster
-
-
-def has_trouble(member):
-    code, page = member.health("?js-server-only=true")
-    return code != 200 or "out of space" in page.get("warning", "")
 
 
 def check_writes_resume(context, set_fault):

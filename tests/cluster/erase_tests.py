@@ -1,9 +1,8 @@
 """A message that is deleted without no_erase leaves no bytes on any replica."""
 
 import os
-import shutil
-import subprocess
 
+from lib.cluster.erasing import back_up, restore
 from lib.cluster.replicated import call, contents, create, lead, outrun_logs, publish, publish_many, three
 from lib.server import until
 from lib.space import files_with, until_erased
@@ -103,23 +102,6 @@ def a_replica_that_missed_no_erasure_erases_nothing_when_it_is_filled(context):
         late.until_logged("snapshot transfer finished")
         assert contents(late, "S") == contents(cluster["n1"], "S")
         assert not late.get("/jsz")["hw_store"]["erasing"]
-
-
-def tool(context, *words):
-    done = subprocess.run([context.binary, *words], capture_output=True, check=False)
-    assert done.returncode == 0, done
-
-
-def back_up(context, member):
-    tool(context, "backup", f"{member.dir}/store", f"{member.dir}/backup")
-    tool(context, "check-store", f"{member.dir}/backup")
-
-
-def restore(context, member):
-    member.kill()
-    shutil.rmtree(f"{member.dir}/store")
-    tool(context, "restore", f"{member.dir}/backup", f"{member.dir}/store")
-    tool(context, "check-store", f"{member.dir}/store")
 
 
 @test(only_ours=True)

@@ -3,10 +3,10 @@
 import contextlib
 import json
 
+from lib.cluster.levels import mixed_cluster
 from lib.cluster.rig import ask, hold_port
 from lib.server import Server, until
 from lib.wire import Wire
-from mixed_tests import mixed_cluster
 from run import Skip, test
 
 PEEK = {"Nats-Expected-Last-Subject-Sequence": "999", "HW-Want-Current": "value"}

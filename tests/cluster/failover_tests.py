@@ -17,53 +17,20 @@ import boto3
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 from lib.cluster import replicated
+from lib.cluster.failover import EAST, IN_WEST, WEST, command, fail_over, interrupt_at, until_copied, until_unreachable
 from lib.cluster.regions import SuperCluster
 from lib.cluster.replicas import administer, configure, create_filled, messages_of, until_on, wipe
 from lib.cluster.rig import ask, store
 from lib.cluster.stored_keys import add_s3_port
+from lib.cluster.streams import PROGRAMS, running
 from lib.server import HANG_S, until
 from run import test
-from watcher_tests import PROGRAMS, running
 
 STREAMS = int(os.environ.get("FAILOVER_STREAMS", "3"))
-IN_WEST = {"holdwater.read_replicas": "west"}
-EAST, WEST = "east-1 east-2 east-3", "west-1 west-2 west-3"
 CORS = [{"AllowedMethods": ["GET"], "AllowedOrigins": ["https://example.com"]}]
 RULES = [{"ID": "tmp", "Status": "Enabled", "Filter": {"Prefix": "tmp/"}, "Expiration": {"Days": 7}}]
 ALLOW = {"Effect": "Allow", "Principal": {"AWS": "a"}, "Action": "s3:GetObject", "Resource": "arn:aws:s3:::photos/*"}
 POLICY = {"Version": "2012-10-17", "Statement": [ALLOW]}
-
-
-def command(server, old, new, *more, user="sys"):
-    return [server.binary, "failover", "--server", f"nats://{user}:{user}@{server.client_url}", "--from", old, "--to", new, *more]
-
-
-def fail_over(server, *words, answer="", code=0, user="sys"):
-    end = subprocess.run(command(server, *words, user=user), input=answer, capture_output=True, text=True, timeout=HANG_S)
-    assert end.returncode == code, end
-    return end.stdout + end.stderr
-
-
-def interrupt_at(pattern, words):
-    """The command may also end by itself once it has printed that."""
-    with tempfile.NamedTemporaryFile() as log, subprocess.Popen(words, stdout=log, stderr=log) as process:
-        said = Path(log.name).read_text
-        try:
-            until(lambda: re.search(pattern, said(), re.S), said)
-        finally:
-            process.kill()
-
-
-def until_copied(wire, name, cluster, is_idle=True):
-    def has_it(info):
-        replicas = info.get("cluster", {}).get("read_replicas", [])
-        return [one["cluster"] for one in replicas if one["current"] and not (is_idle and one["lag"])] == [cluster]
-
-    return ask(wire, f"STREAM.INFO.{name}", wanted=has_it)
-
-
-def until_unreachable(server, cluster):
-    until(lambda: f"holdwater failover --from {cluster}" in str(server.health("?details=true")), f"the loss of {cluster}")
 
 
 def s3_client(server, retries=10):

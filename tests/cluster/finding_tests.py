@@ -13,11 +13,12 @@ import threading
 import time
 from pathlib import Path
 
-from backup_repository_tests import filled_cluster, tool
-from disk_fault_tests import set_failing
 from lib.certs import Certs
 from lib.cluster.clocks import give_clock, set_clock
+from lib.cluster.commands import counted, listed, until_found, until_reported, until_shown
+from lib.cluster.disks import set_failing
 from lib.cluster.replicas import as_operator, configure, create_filled, lead_from, wipe
+from lib.cluster.repositories import filled_cluster, tool
 from lib.cluster.rig import ACCOUNTS, Cluster, ask, store
 from lib.memory_limit import BUCKET, SMALL_SEGMENTS, publish_all, puts, set_limit
 from lib.paths import ROOT
@@ -26,7 +27,6 @@ from lib.server import HANG_S, Server, until
 from lib.volume import MIB, occupy, volume
 from lib.wire import Wire
 from run import test
-from status_tests import counted, listed, until_found, until_reported, until_shown
 
 ROOM = f"max_mem: 100MB, max_file: 1GB, {SMALL_SEGMENTS}"
 LIMITED = ACCOUNTS.replace("  SYS {", "  B { jetstream: { max_file: 300000 }, users: [{user: b, password: b}] }\n  SYS {")

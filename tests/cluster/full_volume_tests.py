@@ -3,8 +3,8 @@
 import contextlib
 import itertools
 
-from handoff_tests import delay_syncs
 from lib.cluster.clocks import give_clock
+from lib.cluster.disks import delay_syncs
 from lib.cluster.replicated import call, create, lead
 from lib.cluster.rig import ACCOUNTS, Cluster
 from lib.server import until

@@ -1,24 +1,17 @@
 """Who gets into a super-cluster: passwords, certificates, names, and the right port."""
 
-import base64
-import hashlib
-import hmac
 import json
 import re
 import socket
 import tempfile
 
-from gateway_tests import counts_of, subscriber
 from lib.certs import Certs
+from lib.cluster.gateways import GATEWAY_LOGIN, HASH_OF_RIGHT, ROUTE_LOGIN, counts_of, greet, proof_of, subscriber
 from lib.cluster.regions import SuperCluster
 from lib.responder import Responder
 from lib.server import HANG_S, Server, until
 from lib.wire import Wire
-from member_tests import HASH_OF_RIGHT
 from run import Skip, test
-
-GATEWAY_LOGIN = "authorization { user: gw, password: gw-secret }"
-ROUTE_LOGIN = "authorization { user: route, password: route-secret }"
 
 
 def stranger(regions, name, url, gateway="", server_name=None):
@@ -26,20 +19,6 @@ def stranger(regions, name, url, gateway="", server_name=None):
     server = regions.add(server_name or f"{name}-9", name, key=name, gateway=gateway, has_routes=False)
     server.remotes_by_name = {"east": [url]}
     return server.start()
-
-
-def proof_of(password, nonce, server_id):
-    code = hmac.digest(password.encode(), f"{nonce} {server_id}".encode(), hashlib.sha256)
-    return base64.urlsafe_b64encode(code).decode()
-
-
-def greet(port, user, password, **hello):
-    """Our handshake, as a server would speak it; returns the answer to CONNECT."""
-    with Wire(port, None) as wire:
-        hello = {"link": 1, "server_id": "GUEST", "server_name": "guest", "nonce": "n", "user": user, **hello}
-        hello["proof"] = proof_of(password, wire.info["nonce"], hello["server_id"])
-        wire.send(f"CONNECT {json.dumps(hello)}\r\n")
-        return wire.line()
 
 
 @test()

@@ -6,49 +6,13 @@ import json
 import os
 import signal
 
+from lib.cluster.gateways import counts_of, settle, subscriber
 from lib.cluster.regions import SuperCluster
 from lib.cluster.rig import SYSTEM, ask, store
 from lib.line import Line
 from lib.server import Server, until
 from lib.wire import Msg, Wire
 from run import test
-
-MARKS = itertools.count()
-
-
-def settle(publisher, *subscribers):
-    """Until the publisher's server knows all that each subscriber has subscribed to, and they have
-    all that it has published. Returns the messages of each."""
-    all_seen = []
-    for wire in subscribers:
-        mark = f"mark.{next(MARKS)}"
-        wire.sub(mark)
-        seen = []
-
-        def has_mark(wire=wire, mark=mark, seen=seen):
-            publisher.pub(mark)
-            publisher.flush()
-            seen.extend(op for op in wire.flush() if isinstance(op, Msg))
-            return any(op.subject == mark for op in seen)
-
-        until(has_mark, mark)
-        all_seen.append([op for op in seen if not op.subject.startswith("mark.")])
-    return all_seen
-
-
-def subscriber(server, subject, queue=None):
-    wire = server.wire()
-    wire.sub(subject, queue)
-    wire.flush()
-    return wire
-
-
-def counts_of(publisher, subject, wires, total):
-    """Publishes so many messages; how many each of the wires gets."""
-    settle(publisher, *wires)
-    for at in range(total):
-        publisher.pub(subject, str(at))
-    return [len(seen) for seen in settle(publisher, *wires)]
 
 
 @test()

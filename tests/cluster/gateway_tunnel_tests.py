@@ -1,22 +1,18 @@
 """Super-clusters in which not every server can dial every other."""
 
 import contextlib
-import hashlib
 import os
 import re
 import signal
-import ssl
 import tempfile
 
-from diagnosis_tests import metrics
-from gateway_access_tests import GATEWAY_LOGIN, ROUTE_LOGIN, greet
-from gateway_tests import counts_of, settle, subscriber
 from lib.certs import Certs
+from lib.cluster.gateways import GATEWAY_LOGIN, HASH_OF_RIGHT, ROUTE_LOGIN, counts_of, greet, pin_of, settle, subscriber
+from lib.cluster.monitoring import metrics
 from lib.cluster.regions import SuperCluster
 from lib.cluster.rig import SYSTEM, ask, hold_port, store
 from lib.line import Line
 from lib.server import until
-from member_tests import HASH_OF_RIGHT
 from run import test
 
 
@@ -49,11 +45,6 @@ def assert_all_reach_all(servers):
 
 def warning_of(server):
     return server.health()[1].get("warning", "")
-
-
-def pin_of(certs, name):
-    key = certs.run("pkey", "-in", certs[name + ".key"], "-pubout")
-    return hashlib.sha256(ssl.PEM_cert_to_DER_cert(key.replace("PUBLIC KEY", "CERTIFICATE"))).hexdigest()
 
 
 @test(only_ours=True)

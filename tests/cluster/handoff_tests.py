@@ -3,14 +3,13 @@
 import base64
 import contextlib
 import json
-import os
 import signal
 
 from lib.cluster.clocks import give_clock
+from lib.cluster.disks import delay_syncs
 from lib.cluster.regions import SuperCluster
 from lib.cluster.replicas import configure, lead_catalog_from, lead_from
 from lib.cluster.rig import ACCOUNTS, Cluster, ask, store
-from lib.layer import FOREVER, HEAD, RULE, SYNC, WAIT
 from lib.mqtt_wire import device, publish_packet
 from lib.server import HANG_S, Server, until
 from lib.wire import Wire
@@ -128,11 +127,6 @@ def publishes_from_a_region_without_jetstream_are_stored_and_acknowledged_over_s
         publishers.check()
         for _ in range(publishers.count):
             assert "seq" in json.loads(far.take(lambda op: getattr(op, "subject", "") == inbox).data)
-
-
-def delay_syncs(member, ms):
-    with open(f"{member.dir}/control", "r+b") as file:
-        os.pwrite(file.fileno(), RULE.pack(SYNC, WAIT, ms, 0, 0, FOREVER, 0, b""), HEAD.size)
 
 
 def check_server_gives_up_all_leads(context, sync_ms):

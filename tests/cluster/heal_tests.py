@@ -7,22 +7,11 @@ import shutil
 import subprocess
 
 from lib import archive
+from lib.cluster.connections import leader_of
+from lib.cluster.disks import numbered, places_of
 from lib.cluster.replicated import call, contents, create, fetch, lead, outrun_logs, publish, publish_many, store_of, three
 from lib.server import until
 from run import test
-from stream_tests import leader_of
-
-
-def numbered(first, end):
-    return [(f"S.{n % 7}", b"<message %05d>" % n + bytes(200)) for n in range(first, end)]
-
-
-def places_of(member, n):
-    """(segment file, offset) wherever the log has that message."""
-    paths = sorted(store_of(member).glob("log/*.log"))
-    found = [(p, at) for p in paths if (at := p.read_bytes().find(b"<message %05d>" % n)) >= 0]
-    assert found
-    return found
 
 
 def rot(member, n):

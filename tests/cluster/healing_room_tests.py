@@ -5,17 +5,16 @@ import os
 import re
 import resource
 
-from disk_fault_tests import set_failing
 from lib.cluster.clocks import give_clock
+from lib.cluster.commands import until_found, until_reported, until_shown
+from lib.cluster.disks import refusal, set_failing
 from lib.cluster.replicas import administer, configure, create_filled, error_of, lead_catalog_from, messages_of, until_meta, until_on
 from lib.cluster.replicated import publish_many
 from lib.cluster.rig import ACCOUNTS, Cluster, ask, healthy_cluster, hold_port, store
 from lib.line import Line
 from lib.server import until
 from lib.volume import MIB, volume
-from room_tests import refusal
 from run import Skip, test
-from status_tests import until_found, until_reported, until_shown
 
 SIZE, STREAM_MB = 96 * MIB, 30
 

@@ -3,6 +3,9 @@
 import re
 from collections import Counter
 
+from lib.cluster.disks import fill, refusal, until_counted
+from lib.cluster.monitoring import groups
+from lib.cluster.read_replicas import IN_WEST, until_current
 from lib.cluster.regions import SuperCluster
 from lib.cluster.replicas import (
     administer,
@@ -19,13 +22,7 @@ from lib.cluster.replicas import (
 )
 from lib.cluster.rig import SYSTEM, ask, healthy_cluster
 from lib.server import until
-from read_replica_tests import IN_WEST, until_current
-from room_tests import fill, refusal, until_counted
 from run import test
-
-
-def groups(wire):
-    return {info["config"]["name"]: info for info in ask(wire, "STREAM.LIST", wanted=lambda got: got.get("streams") and not got.get("missing"))["streams"]}
 
 
 def until_empty(wire, *names):

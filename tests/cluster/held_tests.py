@@ -6,13 +6,12 @@ import shlex
 import signal
 import subprocess
 
-from diagnosis_tests import metrics, view
+from lib.cluster.commands import until_found
+from lib.cluster.monitoring import gauges, metrics, view
 from lib.cluster.replicas import as_operator, configure, lead_catalog_from, lead_from, wipe
 from lib.cluster.rig import ask, healthy_cluster, store
 from lib.server import until
-from monitor_tests import gauges
 from run import test
-from status_tests import until_found
 
 BOTH = {"ops": [{"stream": name, "subject": name, "text": "1"} for name in ("FIRST", "SECOND")]}
 

@@ -5,14 +5,14 @@ import signal
 import tempfile
 from pathlib import Path
 
-from backup_repository_tests import as_admin, filled_cluster, tool
-from failover_tests import IN_WEST, fail_over, until_copied, until_unreachable
+from lib.cluster.commands import until_found
+from lib.cluster.failover import IN_WEST, fail_over, until_copied, until_unreachable
 from lib.cluster.regions import SuperCluster
 from lib.cluster.replicas import administer, create_filled, messages_of, wipe
+from lib.cluster.repositories import as_admin, filled_cluster, tool
 from lib.cluster.rig import Cluster, store
 from lib.server import HANG_S, until
 from run import test
-from status_tests import until_found
 
 
 def restore_new(member):

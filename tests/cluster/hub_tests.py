@@ -5,14 +5,13 @@ import json
 import socket
 import threading
 
-from account_tests import leafnode
+from lib.cluster.messages import add_leafnode_ports, leafnode
 from lib.cluster.replicas import configure, create_filled, lead_from, messages_of, until_on
 from lib.cluster.rig import Cluster, ask, hold_port, store
+from lib.cluster.streams import add_consumer
 from lib.server import Server, until
 from lib.wire import Wire
-from message_tests import add_leafnode_ports
 from run import test
-from scale_tests import add_consumer
 
 ACCOUNTS = """accounts {
   A { jetstream: enabled, users: [{user: a, password: a}], imports: [{service: {account: B, subject: theirs}}] }

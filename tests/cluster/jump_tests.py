@@ -2,7 +2,7 @@
 
 import tempfile
 
-from backup_tests import back_up, filled_cluster, tool
+from lib.cluster.backups import back_up, filled_cluster, tool
 from lib.cluster.replicas import administer, configure, create_filled, lead_from, until_on, wipe
 from lib.cluster.rig import ACCOUNTS, store
 from lib.server import Server, until

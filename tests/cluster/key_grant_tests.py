@@ -5,12 +5,12 @@ import contextlib
 import json
 from dataclasses import dataclass
 
+from lib.cluster.read_replicas import IN_WEST, until_current, until_cut_off
 from lib.cluster.regions import SuperCluster
 from lib.cluster.rig import ACCOUNTS, ask, healthy_cluster, store
 from lib.cluster.stored_keys import credentials, key, log_in, until_level
 from lib.server import Server, until
 from lib.wire import Msg, Wire
-from read_replica_tests import IN_WEST, until_current, until_cut_off
 from run import test
 
 # Each key has the rights of those before it.

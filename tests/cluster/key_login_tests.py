@@ -4,18 +4,18 @@ import contextlib
 import sys
 from pathlib import Path
 
-from failover_tests import fail_over, until_copied, until_unreachable
+from lib.cluster.failover import fail_over, until_copied, until_unreachable
 from lib.cluster.key_application import WITHOUT_QUORUM, run_application
+from lib.cluster.key_logins import assert_names_n3, remove_while_silent, start_from_checkpoints, with_s3
 from lib.cluster.regions import SuperCluster
-from lib.cluster.replicas import administer, as_operator
-from lib.cluster.rig import ask, healthy_cluster, store
+from lib.cluster.replicas import as_operator
+from lib.cluster.rig import SYSTEM, ask, healthy_cluster, store
 from lib.cluster.stored_keys import add_s3_port, assert_keys, assert_logins, credentials, key, log_in, run_key, try_login, until_level, verdict
 from lib.mqtt_wire import MqttWire, device, mqtt_block, mqtt_port
 from lib.paths import ROOT
 from lib.server import until
 from lib.web_wire import WebWire, web_port
 from run import test
-from stored_key_tests import SYSTEM, with_s3
 
 REVOKED, EXPIRED = "-ERR 'User Authentication Revoked'", "-ERR 'User Authentication Expired'"
 
@@ -105,30 +105,6 @@ def a_revocation_does_not_count_on_a_server_whose_setting_is_unknown(context):
             ask(wire, "HW.S3KEY.LIST", {})
         done = run_key(n1, "revoke second")
         assert done.returncode == 1 and "n3 has not confirmed it. If it is running, it may still accept" in done.stdout, done
-
-
-def remove_while_silent(cluster):
-    """n3 knows the key "old", and not the key "new"."""
-    n1, n3 = cluster["n1"], cluster["n3"]
-    assert_logins([n3], [key(n1, "create old --sub a")], [])
-    n3.kill()
-    until(lambda: [each["state"] for each in n1.get("/clusterz")["cluster"]["servers"] if each["name"] == "n3"] == ["offline"])
-    with n1.wire(**SYSTEM) as system:
-        ask(system, "SERVER.REMOVE", {"peer": "n3"}, lambda answer: answer.get("error", {}).get("err_code") == 10044)
-    key(n1, "create new --sub a")
-
-
-def start_from_checkpoints(members):
-    for member in members:
-        member.stop()
-    for member in members:
-        member.start()
-    administer(members[0], "HW.S3KEY.LIST", {})
-
-
-def assert_names_n3(member):
-    done = run_key(member, "rotate old --keep 0")
-    assert done.returncode == 1 and "n3 has not confirmed" in done.stderr and "give-up --lost-server n3" in done.stderr, done
 
 
 @test(only_ours=True)

@@ -7,14 +7,14 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from erase_tests import tool
+from lib.cluster.erasing import tool
+from lib.cluster.links import put_behind
 from lib.cluster.replicas import create_filled
 from lib.cluster.replicated import call, contents, create, lead, messages_of, publish, store_of, three
 from lib.cluster.rig import Cluster, healthy_cluster, hold_port
 from lib.line import Line
 from lib.server import HANG_S, Server, until
 from lib.wire import Wire
-from line_tests import put_behind
 from run import test
 
 DEPS = Path(__file__).absolute().parents[2] / ".deps"

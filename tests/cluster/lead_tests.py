@@ -7,13 +7,13 @@ import signal
 import time
 
 import nats
+from lib.cluster.connections import clustered, connect, leader_of
 from lib.cluster.replicas import create_filled, error_of, peers_of
 from lib.cluster.replicated import create, publish, three
 from lib.cluster.rig import ask, healthy_cluster, store
 from lib.server import HANG_S, until
 from nats.js.api import ConsumerConfig
 from run import test
-from stream_tests import clustered, connect, leader_of
 
 
 async def until_led(js, stream, *, not_by=None):

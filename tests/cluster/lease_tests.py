@@ -3,7 +3,7 @@
 import json
 import signal
 
-from level_tests import OWN_LEVEL, lift_pin, pin, until_level
+from lib.cluster.levels import OWN_LEVEL, lift_pin, pin, until_level
 from lib.cluster.replicas import configure, lead_from, until_on, wipe
 from lib.cluster.rig import ACCOUNTS, Cluster, ask, healthy_cluster, store
 from lib.server import until

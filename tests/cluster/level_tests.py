@@ -4,39 +4,13 @@ below it. A server with max_cluster_level stands in for one of an earlier releas
 import os
 import shutil
 
-from dedup_tests import blobs_of, until_blobs
+from lib.cluster.disks import blobs_of, until_blobs
+from lib.cluster.levels import OWN_LEVEL, level_of, lift_pin, pin, until_level, until_refused
 from lib.cluster.replicas import configure, create_filled, messages_of, until_on
 from lib.cluster.rig import ACCOUNTS, Cluster, ask, healthy_cluster
-from lib.server import until
 from run import test
 
-OWN_LEVEL = 13
 TRANSACTION = {"ops": [{"stream": "S", "subject": "S", "text": "together"}]}
-
-
-def pin(member, level, more=""):
-    """For its next start or reload. None: no max_cluster_level. more: other options, each with its comma."""
-    option = f"max_cluster_level: {level}" if level else ""
-    member.store = lambda: f'jetstream {{ store_dir: "{member.dir}/store", {more} {option} }}\n'
-
-
-def lift_pin(member):
-    pin(member, None)
-    member.reload()
-
-
-def level_of(member):
-    return member.get("/jsz").get("meta_cluster", {}).get("hw_level")
-
-
-def until_level(members, level):
-    until(lambda: all(level_of(m) == level for m in members), lambda: [level_of(m) for m in members])
-
-
-def until_refused(members, name, level):
-    line = f'"{name}" has level {level}, and the cluster has level {OWN_LEVEL}'
-    for member in members:
-        member.until_logged(line)
 
 
 def pinned_cluster(binary):

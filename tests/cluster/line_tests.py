@@ -2,6 +2,7 @@
 
 import os
 
+from lib.cluster.links import put_behind
 from lib.cluster.replicas import wipe
 from lib.cluster.replicated import create, publish_many
 from lib.cluster.rig import Cluster, hold_port
@@ -9,15 +10,6 @@ from lib.line import Line
 from lib.server import until
 from lib.wire import Msg
 from run import test
-
-
-def put_behind(line, far, closed):
-    """Its links come over the line: gossip names only the port `closed`."""
-    near = [member for member in far.cluster if member is not far]
-    for member in far.cluster:
-        member.block += f'\nadvertise: "127.0.0.1:{closed.getsockname()[1]}"'
-        member.routes = [other.route for other in near]
-    far.routes = [f"nats://127.0.0.1:{line.to(member.cluster_port)}" for member in near]
 
 
 @test(only_ours=True)

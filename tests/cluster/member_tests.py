@@ -8,12 +8,11 @@ import select
 import signal
 import socket
 
+from lib.cluster.gateways import HASH_OF_RIGHT
 from lib.cluster.rig import Cluster
 from lib.patient import nats
 from lib.server import free_port, until
 from run import Skip, test
-
-HASH_OF_RIGHT = "$2a$04$abcdefghijklmnopqrstuuFmEfrkTQnczNzw475xE2VhDrK1uwJiC"
 
 
 def next_info(wire):

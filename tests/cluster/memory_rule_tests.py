@@ -5,6 +5,7 @@ import time
 
 from lib.cluster import replicated
 from lib.cluster.rig import ask
+from lib.cluster.streams import until_current
 from lib.memory_limit import BUCKET, FULL, LIMIT, SMALL_SEGMENTS, check_keys, peak, publish_all, puts, set_limit, with_ids
 from lib.server import until
 from run import test
@@ -18,10 +19,6 @@ IDS = 300_000  # a snapshot with them takes two thirds of the limit
 def restart_limited(member):
     member.kill()
     set_limit(member).start()
-
-
-def until_current(member, messages):
-    until(lambda: member.get("/jsz")["messages"] == messages, f"{member.name} to catch up")
 
 
 def why_not_created(wire):

@@ -7,11 +7,11 @@ import subprocess
 from lib import archive
 from lib.cluster import replicated
 from lib.cluster.clocks import HEAD, RULE, give_clock
+from lib.cluster.commands import until_pulls_arrive
 from lib.cluster.replicas import configure, until_on
 from lib.cluster.rig import Cluster, ask, healthy_cluster, store
 from lib.layer import ERROR, FOREVER, SYNC, WRITE
 from lib.server import until
-from move_tests import until_pulls_arrive
 from run import Skip, test
 
 HOUR = 3600 * 10**9

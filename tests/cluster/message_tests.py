@@ -7,9 +7,10 @@ import json
 import os
 import signal
 
+from lib.cluster.messages import add_leafnode_ports, end, is_known, settle, take
 from lib.cluster.rig import Cluster
 from lib.server import Server, free_port, until
-from lib.wire import Closed, Msg, Wire
+from lib.wire import Closed, Wire
 from run import test
 
 ACCOUNTS = """
@@ -21,7 +22,6 @@ accounts {
 no_auth_user: a
 """
 SYSTEM = {"user": "sys", "pass": "pw"}
-NUMBERS = itertools.count(1)
 
 
 @contextlib.contextmanager
@@ -30,47 +30,6 @@ def joined(context, **options):
     with Cluster(context.binary, **options) as cluster:
         cluster.until_whole()
         yield cluster, [member.wire() for member in cluster]
-
-
-def is_known(wire, subject):
-    """A request that nobody wants is refused before the PONG."""
-    inbox = wire.new_inbox()
-    wire.pub(subject, reply=inbox)
-    seen = wire.flush()
-    refused = [op for op in seen if isinstance(op, Msg) and op.subject == inbox]
-    wire.pending.extend(op for op in seen if op not in refused)
-    return not refused
-
-
-def settle(*wires):
-    """Each server knows what clients at the others want by now: it hears of it in order."""
-    for listener in wires:
-        subject = f"known.{next(NUMBERS)}"
-        listener.sub(subject)
-        for other in wires:
-            if other is not listener:
-                until(lambda other=other: is_known(other, subject), subject)
-
-
-def take(wire, count=1):
-    """The next messages that a test has sent."""
-    ops = [
-        wire.take(lambda op: isinstance(op, Msg) and not op.subject.startswith("known."))
-        for _ in range(count)
-    ]
-    assert None not in ops, f"{len(ops) - ops.count(None)} of {count} came"
-    return ops
-
-
-def end(sender, *listeners):
-    """What came at each of them before this. They listen to "end"."""
-    sender.pub("end")
-    result = []
-    for wire in listeners:
-        result.append([])
-        while (op := take(wire)[0]).subject != "end":
-            result[-1].append(op)
-    return result
 
 
 @test()
@@ -388,14 +347,6 @@ def leafnode(context, name, urls, leaf_cluster):
     if leaf_cluster:
         conf += f'cluster {{ name: {leaf_cluster}, listen: "127.0.0.1:{free_port()}" }}\n'
     return Server(context.binary, conf, jetstream=False, monitor=True)
-
-
-def add_leafnode_ports(cluster):
-    ports = {}
-    for member in cluster:
-        ports[member.name] = free_port()
-        member.more += f'leafnodes {{ no_advertise: true, listen: "127.0.0.1:{ports[member.name]}" }}\n'
-    return [f"127.0.0.1:{port}" for port in ports.values()]
 
 
 @test()

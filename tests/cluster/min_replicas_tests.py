@@ -5,8 +5,9 @@ import subprocess
 import urllib.request
 from pathlib import Path
 
-from diagnosis_tests import metrics, view
 from lib import archive
+from lib.cluster.commands import move
+from lib.cluster.monitoring import metrics, view
 from lib.cluster.regions import SuperCluster
 from lib.cluster.replicas import administer, as_operator, configure, create_filled, error_of, lead_catalog_from, messages_of, until_on
 from lib.cluster.rig import SYSTEM, Cluster, ask, healthy_cluster, store
@@ -15,7 +16,6 @@ from lib.mqtt_wire import device, mqtt_block
 from lib.patient import nats
 from lib.server import HANG_S, Server, until
 from lib.wire import Wire
-from move_tests import move
 from run import test
 
 HERE = Path(__file__).resolve().parent

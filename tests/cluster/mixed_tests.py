@@ -5,33 +5,14 @@ import contextlib
 import json
 
 import nats
+from lib.cluster.commands import until_pulls_arrive
+from lib.cluster.levels import mixed_cluster
 from lib.cluster.replicas import configure, create_filled, error_of, lead_from, messages_of
-from lib.cluster.rig import ACCOUNTS, Cluster, ask, store
+from lib.cluster.rig import Cluster, ask, store
+from lib.cluster.streams import add_consumer
 from lib.server import HANG_S, Server, until
 from lib.wire import Wire
-from move_tests import until_pulls_arrive
 from run import test
-
-
-@contextlib.contextmanager
-def mixed_cluster(binary, keepers, others, **options):
-    """Servers j1, ... with JetStream and m1, ... without; all are in the routes of all."""
-    cluster = Cluster(binary, 0, jetstream=True, conf=ACCOUNTS, **options)
-    for at in range(keepers):
-        cluster.add(f"j{at + 1}")
-    for at in range(others):
-        cluster.add(f"m{at + 1}").store = str
-    for member in cluster:
-        member.routes = [other.route for other in cluster]
-    with cluster:
-        with cluster["m1"].wire() as wire:
-            ask(wire, "INFO")
-        yield cluster
-
-
-def make_consumer(wire, stream):
-    config = {"durable_name": "C", "ack_policy": "explicit"}
-    ask(wire, f"CONSUMER.CREATE.{stream}.C", {"stream_name": stream, "config": config})
 
 
 def pull(wire, stream):
@@ -48,7 +29,7 @@ def pull(wire, stream):
 def clients_of_a_member_without_jetstream_use_streams_and_consumers(context):
     with mixed_cluster(context.binary, 3, 1) as cluster, cluster["m1"].wire() as wire:
         messages = create_filled(wire, "S", 3, allow_direct=True)
-        make_consumer(wire, "S")
+        add_consumer(wire, "S")
         if not context.is_ours:
             with cluster["m1"].wire() as probe:  # it takes the answers that come late
                 until_pulls_arrive(probe, "S")
@@ -87,7 +68,7 @@ async def buckets_and_objects_are_used_through_a_member_without_jetstream(contex
 def a_member_without_jetstream_follows_the_leaders_and_can_get_it_later(context):
     with mixed_cluster(context.binary, 3, 1) as cluster, cluster["m1"].wire() as wire:
         messages = create_filled(wire, "S", 3)
-        make_consumer(wire, "S")
+        add_consumer(wire, "S")
         lead_from(wire, "S", "j1")
         cluster["j1"].kill()
         store(wire, "S", "later")
@@ -142,7 +123,7 @@ def an_only_server_with_jetstream_serves_all_members_and_their_leafnodes(context
         port = hub.start().get("/varz")["leaf"]["port"]
         remote = f'leafnodes {{ remotes: [{{url: "nats://a:a@127.0.0.1:{port}"}}] }}\n'
         messages = create_filled(cluster["m1"].wire(), "S", 1)
-        make_consumer(cluster["m1"].wire(), "S")
+        add_consumer(cluster["m1"].wire(), "S")
         with Server(context.binary, remote, jetstream=False) as leaf, Wire(leaf.port) as wire:
             until(lambda: (answer := wire.request("$JS.D.API.INFO", timeout=1)) and answer.data)
             sid = wire.sub("inbox")

@@ -3,10 +3,10 @@
 import json
 import re
 import signal
-import urllib.request
 from pathlib import Path
 
 from lib import archive
+from lib.cluster.monitoring import gauges, make_stream
 from lib.cluster.rig import ACCOUNTS, SYSTEM, Cluster, ask, healthy_cluster, store
 from lib.server import until
 from lib.wire import Msg
@@ -14,11 +14,6 @@ from run import test
 
 NAMES = {"n1", "n2", "n3"}
 GROUP = {"name", "raft_group", "leader", "leader_since", "system_account", "traffic_account", "replicas"}
-
-
-def make_stream(wire, name="S", **config):
-    config = {"name": name, "subjects": [name.lower()], "num_replicas": 3, **config}
-    return ask(wire, f"STREAM.CREATE.{name}", config)
 
 
 def make_consumer(wire, stream="S"):
@@ -39,12 +34,6 @@ def advisory(wire, tail, wanted=lambda event: True):
     message = wire.take(lambda op: isinstance(op, Msg) and op.subject == subject and wanted(json.loads(op.data)))
     assert message, subject
     return json.loads(message.data)
-
-
-def gauges(member):
-    with urllib.request.urlopen(member.monitor + "/metrics") as page:
-        lines = [line for line in page.read().decode().splitlines() if line.startswith("holdwater_cluster_")]
-    return {line.split("{")[0].removeprefix("holdwater_cluster_"): float(line.split()[-1]) for line in lines}
 
 
 @test()

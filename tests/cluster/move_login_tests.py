@@ -7,10 +7,10 @@ from types import SimpleNamespace
 from urllib.parse import quote
 
 from lib.certs import Certs
+from lib.cluster.commands import everything, genuine, make, move
 from lib.identity import Key
 from lib.server import Server
 from lib.wire import Wire
-from move_tests import everything, genuine, make, move
 from run import test
 
 EMPTY = "The account has no streams"

@@ -14,36 +14,15 @@ import types
 from concurrent.futures import ThreadPoolExecutor
 
 from lib.certs import Certs
+from lib.cluster.commands import command, everything, genuine, leafnodes, make, move, until_pulls_arrive
+from lib.cluster.read_replicas import until_current
 from lib.cluster.regions import SuperCluster
 from lib.cluster.replicated import publish_many
 from lib.cluster.rig import ACCOUNTS, Cluster, ask, healthy_cluster, hold_port, store
 from lib.line import Line
 from lib.server import Server, until
 from lib.wire import Wire
-from read_replica_tests import until_current
 from run import Skip, test
-
-
-def genuine(context):
-    if "genuine" not in context.binaries:
-        raise Skip("no genuine server")
-    return context.binaries["genuine"]
-
-
-def command(context, old, new, *words):
-    return [context.binary, "move", "--from", old.url, "--to", new.url, *words]
-
-
-def move(*words, code=0):
-    done = subprocess.run(command(*words), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-    assert done.returncode == code, (done.returncode, done.stdout)
-    return done.stdout
-
-
-def make(wire, name, count=0, **config):
-    ask(wire, f"STREAM.CREATE.{name}", {"name": name, "subjects": [name.lower()], **config})
-    for at in range(count):
-        store(wire, name.lower(), str(at))
 
 
 def make_consumer(wire, stream, name="C", **config):
@@ -58,27 +37,6 @@ def pull(wire, stream, name="C"):
     message = wire.take(lambda op: getattr(op, "sid", None) == sid)
     wire.request(message.reply, "+ACK")
     return int(message.data)
-
-
-def until_pulls_arrive(wire, stream, name="C"):
-    """nats-server confirms a consumer before all servers know where its pulls go."""
-    subject = f"$JS.API.CONSUMER.MSG.NEXT.{stream}.{name}"
-    until(lambda: (answer := wire.request(subject, "{", timeout=1)) and " 400 " in answer.headers)
-
-
-def everything(wire, stream):
-    """Config, last sequence, and the messages with their sequences, times and headers."""
-    info = ask(wire, f"STREAM.INFO.{stream}")
-    last = info["state"]["last_seq"]
-    return info["config"], last, [wire.api(f"STREAM.MSG.GET.{stream}", {"seq": at + 1}).get("message") for at in range(last)]
-
-
-def leafnodes(port):
-    """The blocks of the old side and of the new one."""
-    return (
-        f'leafnodes {{ listen: "127.0.0.1:{port}" }}\n',
-        f'leafnodes {{ remotes: [{{url: "nats://a:a@127.0.0.1:{port}", account: A}}] }}\n',
-    )
 
 
 def until_reached(server):

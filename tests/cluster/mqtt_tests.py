@@ -2,26 +2,11 @@
 
 import signal
 
+from lib.cluster.messages import MQTT, connected
 from lib.cluster.replicas import administer, lead_from, until_meta
 from lib.cluster.rig import ask, healthy_cluster
-from lib.mqtt_wire import PUBCOMP, PUBREC, PUBREL, Publish, device
-from lib.server import until
+from lib.mqtt_wire import PUBCOMP, PUBREC, PUBREL, Publish
 from run import test
-
-MQTT = 'mqtt { listen: "127.0.0.1:-1", ack_wait: "2s" }\n'
-
-
-def connected(member, *args, then=lambda one: True, **options):
-    """A server closes a client whose request was lost in an election, and the client comes again."""
-
-    def attempt():
-        try:
-            one = device(member, *args, **options)
-            return then(one) is not False and one
-        except ValueError:
-            return None
-
-    return until(attempt, member.log_text)
 
 
 def until_it_has(one, messages):

@@ -6,9 +6,9 @@ import os
 import socket
 import subprocess
 
+from lib.cluster.gateways import HASH_OF_RIGHT
 from lib.cluster.rig import hold_port
 from lib.server import Server, until
-from member_tests import HASH_OF_RIGHT
 from run import Skip, test
 
 NAME = "peers.test"

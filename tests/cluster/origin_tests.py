@@ -5,10 +5,10 @@ import subprocess
 
 from lib import archive
 from lib.cluster.rig import ACCOUNTS, ask, healthy_cluster, hold_port
+from lib.cluster.streams import fill, make, until_copied
 from lib.server import Server
 from lib.wire import Wire
 from run import test
-from source_tests import fill, make, until_copied
 
 
 def is_stopped(info):

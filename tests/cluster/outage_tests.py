@@ -6,13 +6,13 @@ import re
 import socket
 
 from lib.cluster.clocks import give_clock, set_clock
+from lib.cluster.links import put_behind
+from lib.cluster.messages import add_leafnode_ports
 from lib.cluster.replicated import call, create, lead, publish, store_all
 from lib.cluster.rig import Cluster, healthy_cluster, hold_port
 from lib.line import Line
 from lib.server import Server, until
 from lib.wire import Msg, Wire
-from line_tests import put_behind
-from message_tests import add_leafnode_ports
 from run import Skip, test
 
 S = 10**9

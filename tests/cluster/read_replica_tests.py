@@ -10,39 +10,23 @@ import types
 from pathlib import Path
 
 import nats
-from disk_fault_tests import has_trouble, set_full
 from lib import patient  # noqa: F401
 from lib.cluster.clocks import give_clock
+from lib.cluster.disks import has_trouble, set_full
+from lib.cluster.failover import metric
+from lib.cluster.read_replicas import BUCKET, IN_WEST, KEY, get, until_current, until_cut_off, until_read_replica
 from lib.cluster.regions import SuperCluster
 from lib.cluster.replicas import administer, configure, create_filled, messages_of, until_on
 from lib.cluster.replicated import SHORT_LOG, publish, publish_many
 from lib.cluster.replicated import messages_of as direct_messages_of
 from lib.cluster.rig import ask, store
+from lib.cluster.streams import PROGRAMS, hosts_of, running
+from lib.cluster.takeover import genuine, swap
 from lib.server import until
-from region_stream_tests import metric
 from run import Skip, test
-from takeover_tests import genuine, swap
-from watcher_tests import PROGRAMS, hosts_of, running
 
-KEY = "holdwater.read_replicas"
-IN_WEST = {"metadata": {KEY: "west"}, "allow_direct": True}
-BUCKET = {"subjects": ["$KV.B.>"], "max_msgs_per_subject": 5, "allow_rollup_hdrs": True, "discard": "new", **IN_WEST}
 OBJECTS = {"subjects": ["$O.O.C.>", "$O.O.M.>"], "allow_rollup_hdrs": True, "discard": "new", **IN_WEST}
 KEPT_LOG_BYTES = (8 * 64 + 4 * 256) << 10  # with SHORT_LOG: eight checkpoints, and segments that are partly used
-
-
-def until_read_replica(wire, name, wanted):
-    info = ask(wire, f"STREAM.INFO.{name}", wanted=lambda info: any(map(wanted, info.get("cluster", {}).get("read_replicas", []))))
-    return info["cluster"]["read_replicas"][0].get("name")
-
-
-def until_current(wire, name):
-    """Returns the name of its server."""
-    return until_read_replica(wire, name, lambda one: one["current"] and one["lag"] == 0)
-
-
-def get(wire, stream, subject):
-    return wire.request(f"$JS.API.DIRECT.GET.{stream}.{subject}", "")
 
 
 def connected_get(wire, stream, subject):
@@ -53,12 +37,6 @@ def connected_get(wire, stream, subject):
         return answer and answer.data and "HW-No-Leader-Since" not in answer.headers and answer
 
     return until(attempt, f"a get of {subject}")
-
-
-def until_cut_off(regions, count):
-    until(lambda: sum(metric(one, "holdwater_read_replicas_leaderless", "")[0] for one in regions["west"]) == count, "the cut")
-    for server in regions["west"]:
-        until(lambda server=server: metric(server, "holdwater_region_servers_online", 'peer_cluster="east"') == [0], "the cut")
 
 
 @test(only_ours=True)

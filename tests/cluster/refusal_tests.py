@@ -6,7 +6,7 @@ import shutil
 import urllib.error
 import urllib.request
 
-from diagnosis_tests import metrics
+from lib.cluster.monitoring import metrics
 from lib.cluster.replicas import configure, until_on
 from lib.cluster.rig import ask, healthy_cluster
 from lib.server import HANG_S, Server

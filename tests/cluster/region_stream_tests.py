@@ -3,19 +3,18 @@
 import re
 import tempfile
 import types
-import urllib.request
 from pathlib import Path
 
-from failover_tests import until_copied
+from lib.cluster.failover import metric, until_copied
+from lib.cluster.messages import MQTT, connected
 from lib.cluster.regions import SuperCluster
 from lib.cluster.replicas import administer, configure, create_filled, error_of, lead_catalog_from, messages_of, until_on, wipe
 from lib.cluster.rig import Cluster, ask, hold_port, store
 from lib.cluster.runbook import Runbook, commands_by_section, on_call
+from lib.cluster.takeover import genuine, swap
 from lib.paths import ROOT
 from lib.server import until
-from mqtt_tests import MQTT, connected
 from run import test
-from takeover_tests import genuine, swap
 
 PAGES = ROOT / "docs/operations/regions.md", ROOT / "docs/reference/regions.md"
 EAST, WEST = "east-1 east-2 east-3", "west-1 west-2 west-3"
@@ -30,15 +29,6 @@ def answered_by(wire, name, headers=None):
     """The stream that answers a direct get of name's last message; None: none does."""
     answer = wire.request(f"$JS.API.DIRECT.GET.{name}.{name}", "", headers, timeout=2)
     return re.search(r"Nats-Stream: (\S+)", answer.headers)[1] if answer and answer.data else None
-
-
-def metrics_of(server):
-    with urllib.request.urlopen(f"{server.monitor}/metrics") as page:
-        return [line for line in page.read().decode().splitlines() if not line.startswith("#")]
-
-
-def metric(server, name, label):
-    return [float(line.rsplit(" ", 1)[1]) for line in metrics_of(server) if line.startswith(name + "{") and label in line]
 
 
 @test()

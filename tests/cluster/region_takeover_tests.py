@@ -5,9 +5,9 @@ import types
 from lib.cluster.regions import SuperCluster
 from lib.cluster.replicas import configure, create_filled, error_of, messages_of, until_on
 from lib.cluster.rig import ask, store
+from lib.cluster.takeover import add_consumer, deliver, genuine, until_unhealthy
 from lib.server import until
 from run import test
-from takeover_tests import add_consumer, deliver, genuine, until_unhealthy
 
 
 def stop_for_swap(servers, binary):

@@ -2,7 +2,7 @@
 
 import json
 
-from catalog_tests import B, add_account
+from lib.cluster.backups import B, add_account
 from lib.cluster.replicas import administer, configure, create_filled, lead_catalog_from, messages_of
 from lib.cluster.rig import SYSTEM, ask, healthy_cluster, store
 from lib.server import until

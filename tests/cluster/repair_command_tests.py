@@ -2,24 +2,14 @@
 
 import os
 import re
-import subprocess
 
+from lib.cluster.commands import repair, until_found
 from lib.cluster.replicas import configure, create_filled, lead_catalog_from, messages_of, until_on, wipe
 from lib.cluster.replicated import store_of
 from lib.cluster.rig import ask, healthy_cluster, store
 from lib.cluster.runbook import PAGE
-from lib.server import HANG_S, until
+from lib.server import until
 from run import test
-from status_tests import until_found
-
-
-def repair(member, line, code, user="sys"):
-    env = {name: value for name, value in os.environ.items() if not name.startswith(("NATS_", "HOLDWATER_OPERATOR"))}
-    env |= {"NATS_URL": member.url, "NATS_USER": user, "NATS_PASSWORD": user}
-    pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
-    done = subprocess.run([member.binary, *line.split(" ")], env=env, text=True, timeout=HANG_S, **pipes)
-    assert code is None or done.returncode == code, (line, done.returncode, done.stdout)
-    return done.stdout
 
 
 @test(only_ours=True)

@@ -3,10 +3,10 @@
 import os
 import re
 
+from lib.cluster.connections import is_answered
 from lib.cluster.replicated import contents, create, publish, store_of, three
 from lib.server import until
 from run import test
-from stream_tests import is_answered
 
 KEY = "$KV.B.key"
 WAITS = "election waits for servers that may have the last write, which this one dropped account=$G stream=KV_B servers=n1"

@@ -8,17 +8,16 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from failover_tests import fail_over, until_unreachable
-from gateway_tunnel_tests import pin_of
 from lib.certs import Certs
+from lib.cluster.commands import until_found, until_reported, until_shown
+from lib.cluster.failover import fail_over, metric, until_unreachable
+from lib.cluster.gateways import pin_of
+from lib.cluster.read_replicas import KEY, until_current
 from lib.cluster.regions import SuperCluster
 from lib.cluster.replicas import administer, as_operator, configure, create_filled, until_on, wipe
 from lib.cluster.rig import ask, healthy_cluster, store
 from lib.server import HANG_S, until
-from read_replica_tests import KEY, until_current
-from region_stream_tests import metric
 from run import test
-from status_tests import until_found, until_reported, until_shown
 
 
 def set_option(server, option):

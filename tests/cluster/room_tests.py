@@ -1,15 +1,12 @@
 """Streams that move or get more replicas, and the limits of servers and accounts."""
 
+from lib.cluster.disks import fill, refusal, until_counted
 from lib.cluster.regions import SuperCluster
-from lib.cluster.replicas import administer, configure, lead_catalog_from, until_on
+from lib.cluster.replicas import configure, lead_catalog_from, until_on
 from lib.cluster.replicated import publish_many
 from lib.cluster.rig import ask, healthy_cluster, store
 from lib.server import until
 from run import test
-
-
-def fill(wire, name, kilobytes):
-    publish_many(wire, [(name, bytes(50_000))] * (kilobytes // 50))
 
 
 def is_stored(answer):
@@ -31,25 +28,10 @@ def until_reported(regions, server, kilobytes):
     until(lambda: min(reports()) > before, reports)
 
 
-def until_counted(server, kilobytes):
-    """Placement counts so much for the server's streams, whose sizes it hears to within 3 %."""
-
-    def counted():
-        servers = administer(server, "META.BALANCE.PLAN").get("servers", [])
-        return sum(one["bytes"] for one in servers if one["name"] == server.name)
-
-    until(lambda: counted() >= kilobytes * 970, counted)
-
-
 def tagged(regions):
     for server in regions:
         server.more += f'server_tags: ["{server.name}"]\n'
     return regions
-
-
-def refusal(wire, subject, body):
-    answer = ask(wire, subject, body, wanted=lambda got: got.get("error", {}).get("err_code") != 10008)
-    return answer["error"]["description"]
 
 
 @test(only_ours=True)

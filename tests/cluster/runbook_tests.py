@@ -5,11 +5,11 @@ import itertools
 import signal
 from pathlib import Path
 
-from delete_tests import delete
 from lib.cluster.replicas import configure, create_filled, lead_catalog_from, messages_of, until_on, wipe
 from lib.cluster.replicated import publish_many, store_of
 from lib.cluster.rig import ask, healthy_cluster, store
 from lib.cluster.runbook import AS_SYSTEM, commands_by_section, on_call
+from lib.cluster.streams import delete
 from lib.paths import ROOT
 from lib.server import until
 from run import test

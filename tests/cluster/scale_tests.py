@@ -2,10 +2,11 @@
 
 import signal
 
+from lib.cluster.commands import until_pulls_arrive
 from lib.cluster.replicas import administer, configure, create_filled, error_of, lead_catalog_from, lead_from, messages_of, until_meta, until_on, writing
 from lib.cluster.rig import SYSTEM, Cluster, ask, healthy_cluster, store
+from lib.cluster.streams import add_consumer
 from lib.server import until
-from move_tests import until_pulls_arrive
 from run import test
 
 
@@ -15,11 +16,6 @@ def consume(wire, name):
     message = wire.take(lambda op: getattr(op, "subject", None) == name)
     wire.request(message.reply, "+ACK")
     return message.data.decode()
-
-
-def add_consumer(wire, name):
-    config = {"durable_name": "C", "ack_policy": "explicit"}
-    ask(wire, f"CONSUMER.CREATE.{name}.C", {"stream_name": name, "config": config})
 
 
 def restart(cluster, end):

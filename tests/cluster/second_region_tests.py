@@ -9,13 +9,13 @@ import tempfile
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
+from lib.cluster.read_replicas import BUCKET, KEY, get, until_current, until_cut_off
 from lib.cluster.regions import SuperCluster
 from lib.cluster.replicas import configure
 from lib.cluster.rig import ask, store
+from lib.cluster.streams import PROGRAMS
 from lib.server import HANG_S, until
-from read_replica_tests import BUCKET, KEY, get, until_current, until_cut_off
 from run import test
-from watcher_tests import PROGRAMS
 
 NAMES = ["go", "js", "py"]
 

@@ -7,14 +7,14 @@ import subprocess
 from pathlib import Path
 
 import nats
-from diagnosis_tests import metrics
+from lib.cluster.monitoring import metrics
+from lib.cluster.read_replicas import until_current
 from lib.cluster.regions import SuperCluster
 from lib.cluster.replicas import administer, as_operator, error_of, until_on
 from lib.cluster.rig import ACCOUNTS, ask, healthy_cluster, store
 from lib.cluster.stored_keys import credentials, key, log_in, until_level
 from lib.server import HANG_S, Server, until
 from lib.wire import Msg, Wire
-from read_replica_tests import until_current
 from run import test
 
 NATS = Path(__file__).resolve().parents[2] / ".deps/nats"

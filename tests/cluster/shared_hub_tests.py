@@ -2,11 +2,11 @@
 
 import contextlib
 
+from lib.cluster.commands import genuine, leafnodes
 from lib.cluster.regions import SuperCluster
 from lib.cluster.rig import ACCOUNTS, hold_port
 from lib.server import Server, until
 from lib.wire import Wire
-from move_tests import genuine, leafnodes
 from run import test
 
 RENAMED = "connecting again under a shared name"

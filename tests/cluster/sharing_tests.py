@@ -4,10 +4,10 @@ import json
 import re
 import urllib.request
 
+from lib.cluster.messages import PIECE, messages
 from lib.cluster.replicated import call, create, publish, store_all, three
 from lib.server import HANG_S, until
 from run import test
-from wide_tests import PIECE, messages
 
 
 def paced_bytes(member):

@@ -2,15 +2,15 @@
 
 from pathlib import Path
 
-from disk_fault_tests import control
 from lib.cluster import replicated
 from lib.cluster.clocks import give_clock
+from lib.cluster.connections import leader_of
+from lib.cluster.disks import control
+from lib.cluster.streams import until_current
 from lib.layer import FOREVER, HEAD, READ, RULE, STALL
 from lib.memory_limit import BUCKET, publish_all, puts
 from lib.server import until
-from memory_rule_tests import until_current
 from run import Skip, test
-from stream_tests import leader_of
 
 KEYS, ROUNDS = 20_000, 7
 COMMITS = "holdwater_log_commits_total"

@@ -1,6 +1,5 @@
 """Mirrors, sources and leafnodes within, into and out of clusters, while leaders change."""
 
-import base64
 import contextlib
 import hashlib
 import itertools
@@ -10,31 +9,15 @@ import string
 
 from lib.cluster.replicas import lead_from
 from lib.cluster.rig import ACCOUNTS, Cluster, ask, healthy_cluster, hold_port, store
+from lib.cluster.streams import fill, make, until_copied
 from lib.server import Server, until
 from lib.wire import Wire
 from run import Skip, test
 
 
-def make(wire, name, replicas=3, **config):
-    ask(wire, f"STREAM.CREATE.{name}", {"name": name, "num_replicas": replicas, **config})
-
-
 def leader(wire, stream):
     info = ask(wire, f"STREAM.INFO.{stream}", wanted=lambda info: "leader_since" in info.get("cluster", {}))
     return info["cluster"]["leader"]
-
-
-def fill(wire, subject, first, end):
-    for at in range(first, end):
-        store(wire, subject, str(at))
-
-
-def until_copied(wire, stream, count):
-    """It has each of the messages once, in order."""
-    info = ask(wire, f"STREAM.INFO.{stream}", wanted=lambda info: info.get("state", {}).get("messages", 0) >= count)
-    messages = [ask(wire, f"STREAM.MSG.GET.{stream}", {"seq": seq + 1}) for seq in range(info["state"]["last_seq"])]
-    seen = [int(base64.b64decode(each["message"]["data"])) for each in messages]
-    assert seen == list(range(count)), (stream, seen)
 
 
 @test(only_ours=True)

@@ -1,85 +1,17 @@
 """holdwater status, and how the commands of an administrator connect."""
 
-import collections
 import json
-import os
-import re
 import signal
 import subprocess
 import tempfile
-import urllib.request
 from pathlib import Path
 
 from lib.certs import Certs
+from lib.cluster.commands import LOGIN, status, until_reported, until_shown
 from lib.cluster.regions import SuperCluster
 from lib.cluster.rig import ACCOUNTS, Cluster, ask, healthy_cluster, hold_port
 from lib.server import HANG_S, Server, until
 from run import test
-
-LOGIN = {"NATS_USER": "sys", "NATS_PASSWORD": "sys"}
-CODES = {"ok": 0, "warning": 1, "degraded": 1, "unknown": 2, "outage": 3, "restoring": 3}
-
-
-def status(context, *words, **variables):
-    env = {name: value for name, value in os.environ.items() if not name.startswith(("NATS_", "HOLDWATER_OPERATOR"))}
-    done = subprocess.run([context.binary, "status", *words], env=env | variables, capture_output=True, text=True, timeout=HANG_S)
-    return done.returncode, done.stdout + done.stderr
-
-
-def until_shown(context, url, state, *texts):
-    """Returns the screen."""
-    seen = []
-
-    def is_shown():
-        code, screen = status(context, NATS_URL=url, **LOGIN)
-        seen.append(screen)
-        return code == CODES[state] and all(text in screen for text in (f"Status: {state}", *texts)) and screen
-
-    return until(is_shown, lambda: seen[-1])
-
-
-def until_reported(context, url, state):
-    def report():
-        code, text = status(context, "--json", "--server", url, **LOGIN)
-        found = json.loads(text)
-        assert code == CODES[found["status"]], text
-        return found["status"] == state and found
-
-    return until(report, state)
-
-
-def listed(server):
-    """How many findings of each kind its /clusterz has."""
-    return collections.Counter(each["kind"] for each in server.get("/clusterz")["findings"])
-
-
-def counted(server):
-    """The same by its metric."""
-    with urllib.request.urlopen(server.monitor + "/metrics?streams=0&consumers=0") as page:
-        series = re.findall(r'(?m)^holdwater_findings{.*kind="(\w+)",severity="\w+"} (\d+)$', page.read().decode())
-    assert series
-    return {kind: int(count) for kind, count in series if count != "0"}
-
-
-def until_found(context, server, kind, text):
-    """Returns that finding, once /clusterz, /metrics and both forms of status have it."""
-    seen = []
-
-    def find(findings):
-        seen.append(findings)
-        return next((each for each in findings if each["kind"] == kind and text in each["text"]), None)
-
-    def is_everywhere():
-        if not find(server.get("/clusterz")["findings"]) or counted(server).get(kind) != listed(server)[kind]:
-            return None
-        code, said = status(context, "--json", NATS_URL=server.url, **LOGIN)
-        report = json.loads(said)
-        if finding := find(report.get("findings", [])):
-            assert finding["next"] and code == CODES[report["status"]] and (code or finding["severity"] == "info"), report
-            assert not (finding["blocks_restart"] and report["may_take_server_away"]), report
-        return text in status(context, NATS_URL=server.url, **LOGIN)[1] and finding
-
-    return until(is_everywhere, lambda: f"{kind}, {text!r}: {seen[-1]}")
 
 
 @test(only_ours=True)

@@ -5,12 +5,12 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from lib.cluster.commands import LOGIN, status, until_shown
 from lib.cluster.init_cluster import InitCluster
 from lib.cluster.rig import ACCOUNTS, ask, healthy_cluster
 from lib.identity import Key, creds
 from lib.server import Server, free_port, until
 from run import test
-from status_tests import LOGIN, status, until_shown
 
 
 @test(only_ours=True)

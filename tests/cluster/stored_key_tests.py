@@ -4,6 +4,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
+from lib.cluster.key_logins import with_s3
 from lib.cluster.regions import SuperCluster
 from lib.cluster.replicas import wipe
 from lib.cluster.replicated import SHORT_LOG, create, outrun_logs
@@ -11,14 +12,6 @@ from lib.cluster.rig import ACCOUNTS, SYSTEM, Cluster, ask
 from lib.cluster.stored_keys import add_s3_port, assert_keys, key, run_key, try_key, until_level, verdict
 from lib.server import until
 from run import test
-
-
-def with_s3(context, room="max_file: 1GB"):
-    cluster = Cluster(context.binary, conf=ACCOUNTS, jetstream=True, room=room)
-    for member in cluster:
-        member.routes = [other.route for other in cluster]
-        add_s3_port(member)
-    return cluster
 
 
 def create_keys(member, *names):

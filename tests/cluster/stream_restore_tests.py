@@ -6,23 +6,16 @@ import os
 import tempfile
 from pathlib import Path
 
-from backup_tests import back_up, filled_cluster, now, tool
+from lib.cluster.backups import back_up, filled_cluster, now, tool
 from lib.cluster.regions import SuperCluster
 from lib.cluster.replicas import as_operator, create_filled, messages_of, until_on
 from lib.cluster.rig import ask, healthy_cluster, store
+from lib.cluster.stream_restores import restore
 from lib.patient import nats
 from lib.server import until
 from run import test
 
 PICTURE = os.urandom(300_000)
-
-
-def restore(context, member, *words, code=0):
-    with tempfile.TemporaryDirectory() as work:
-        to = ["--to", f"nats://a:a@{member.client_url}", "--work-dir", work]
-        said = tool(context, "restore", *words, *to, code=code)
-        assert not os.listdir(work)
-    return said
 
 
 def add_consumer(wire, stream, name, **config):

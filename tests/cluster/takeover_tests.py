@@ -8,14 +8,9 @@ import subprocess
 from deployment import Deployment
 from lib.cluster.replicas import error_of, messages_of, until_on
 from lib.cluster.rig import ask, healthy_cluster, store
+from lib.cluster.takeover import add_consumer, deliver, genuine, swap, until_unhealthy
 from lib.server import until
-from run import Skip, test
-
-
-def genuine(context):
-    if "genuine" not in context.binaries:
-        raise Skip("needs nats-server")
-    return context.binaries["genuine"]
+from run import test
 
 
 def create(wire, name, replicas, messages=(), **config):
@@ -23,28 +18,6 @@ def create(wire, name, replicas, messages=(), **config):
     for message in messages:
         store(wire, name, message)
     return info
-
-
-def add_consumer(wire, stream, name, **config):
-    config = {"durable_name": name, "ack_policy": "explicit", "ack_wait": 3600 * 10**9, **config}
-    ask(wire, f"CONSUMER.CREATE.{stream}.{name}", {"stream_name": stream, "config": config})
-
-
-def deliver(wire, stream, name):
-    ask(wire, f"CONSUMER.INFO.{stream}.{name}")
-    wire.pub(f"$JS.API.CONSUMER.MSG.NEXT.{stream}.{name}", "1", reply=wire.new_inbox())
-    return wire.take(lambda op: (getattr(op, "reply", None) or "").startswith("$JS.ACK."))
-
-
-def swap(cluster, binary, end="stop"):
-    for member in cluster.running():
-        getattr(member, end)()
-    for member in cluster:
-        member.binary = binary
-
-
-def until_unhealthy(member, words):
-    until(lambda: words in member.health()[1].get("error", ""), member.health)
 
 
 @test(only_ours=True)

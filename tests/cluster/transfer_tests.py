@@ -5,7 +5,7 @@ import signal
 import subprocess
 from pathlib import Path
 
-from diagnosis_tests import view
+from lib.cluster.monitoring import view
 from lib.cluster.replicas import as_operator, configure, create_filled, error_of, lead_from, messages_of, until_on
 from lib.cluster.replicated import SHORT_LOG, outrun_logs
 from lib.cluster.rig import SYSTEM, Cluster, ask, store

@@ -6,29 +6,13 @@ import json
 import re
 import shutil
 import subprocess
-import tempfile
 from pathlib import Path
 
-from backup_tests import back_up, now, tool
-from lib.cluster.rig import ask, healthy_cluster
+from lib.cluster.backups import back_up, cluster_with_bucket, logged, now, tool
+from lib.cluster.rig import ask
+from lib.cluster.stream_restores import restore
 from lib.server import until
 from run import test
-from stream_restore_tests import restore
-
-
-@contextlib.contextmanager
-def cluster_with_bucket(context, block="every: off"):
-    """Yields it, a connection to n1, and the words that name the bucket in its backups."""
-    with tempfile.TemporaryDirectory() as folder:
-        conf = f'backup {{ to: "{folder}", {block} }}'
-        with (
-            healthy_cluster(context.binary, conf=conf, room="key: secret") as cluster,
-            cluster["n1"].wire() as wire,
-        ):
-            config = {"name": "KV_b", "subjects": ["$KV.b.>"], "num_replicas": 3}
-            config |= {"max_msgs_per_subject": 5, "allow_msg_ttl": True}
-            ask(wire, "STREAM.CREATE.KV_b", config)
-            yield cluster, wire, ["-c", f"{cluster['n1'].dir}/server.conf", "--stream", "KV_b"]
 
 
 def put(wire, key, value, headers=None):
@@ -42,11 +26,6 @@ def put(wire, key, value, headers=None):
 def get(wire, key, part="data"):
     message = ask(wire, "STREAM.MSG.GET.KV_b", {"last_by_subj": f"$KV.b.{key}"})["message"]
     return base64.b64decode(message.get(part, ""))
-
-
-def logged(cluster, event):
-    lines = "".join(member.log_text() for member in cluster).splitlines()
-    return [line for line in lines if event in line]
 
 
 def logged_time(cluster, event):

@@ -1,9 +1,9 @@
 """How much of its volume a server takes beside max_file_store."""
 
+from lib.cluster.monitoring import make_stream
 from lib.cluster.rig import healthy_cluster
 from lib.server import until
 from lib.space import log_bytes
-from monitor_tests import make_stream
 from run import test
 
 LIMIT = 100 * 2**20

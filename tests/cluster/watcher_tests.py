@@ -5,39 +5,18 @@ import json
 import subprocess
 import sys
 import tempfile
-import threading
 from pathlib import Path
 
-from diagnosis_tests import metrics
+from lib.cluster.monitoring import metrics
 from lib.cluster.replicated import call, create, lead, publish, publish_many
 from lib.cluster.rig import Cluster, ask, healthy_cluster
+from lib.cluster.streams import PROGRAMS, hosts_of, running
 from lib.patient import nats
-from lib.processes import Process
 from lib.server import until
 from run import test
 
-PROGRAMS = Path(__file__).with_name("watchers")
 HOUR = 3600 * 10**9
 IN_MEMORY = {"ack_policy": "none", "mem_storage": True, "inactive_threshold": HOUR}
-
-
-@contextlib.contextmanager
-def running(words):
-    """Yields the lines that the program has printed so far."""
-    lines = []
-    with tempfile.NamedTemporaryFile() as log, Process(words, log.name, stdout=subprocess.PIPE, text=True) as process:
-        reader = threading.Thread(target=lambda: lines.extend(map(str.strip, process.stdout)))
-        reader.start()
-        try:
-            yield lines
-        finally:
-            process.kill()
-            reader.join()
-
-
-def hosts_of(wire, stream):
-    consumers = call(wire, f"CONSUMER.LIST.{stream}")["consumers"]
-    return {info["name"]: info["cluster"].get("leader") for info in consumers}
 
 
 @test(only_ours=True)

@@ -1,15 +1,13 @@
 """Replicated streams whose servers are far apart."""
 
 import json
-import os
 
+from lib.cluster.messages import PIECE, messages
 from lib.cluster.replicated import create, publish
 from lib.cluster.stretched import limit, stretched
 from lib.server import until
 from lib.wire import Msg
 from run import test
-
-PIECE = os.urandom(128 * 1024)
 
 
 def upload(wire, subject, pieces):
@@ -20,10 +18,6 @@ def upload(wire, subject, pieces):
     for _ in range(pieces):
         ack = wire.take(lambda op: isinstance(op, Msg) and op.subject == inbox)
         assert ack and "seq" in json.loads(ack.data), ack
-
-
-def messages(member):
-    return member.get("/jsz").get("messages")
 
 
 @test(only_ours=True)

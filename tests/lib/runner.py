@@ -45,9 +45,7 @@ TESTS = []
 
 def add(name, call, file="", **traits):
     """file: the module of a test that load() finds."""
-    is_borrowed = file.endswith("_tests") and sys.modules.get("run") is not sys.modules["__main__"]
-    if not is_borrowed:  # another runner has imported that module for its helpers
-        TESTS.append(Test(name, call, file, traits))
+    TESTS.append(Test(name, call, file, traits))
 
 
 def name_of(function):

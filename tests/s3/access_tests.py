@@ -4,16 +4,15 @@ import contextlib
 import json
 import tempfile
 
-from auth_tests import login, outcome, post
 from botocore.auth import S3SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
-from http_tests import Raw, head
 from lib.certs import Certs
 from lib.identity import Key
+from lib.s3.access import login, outcome, post
 from lib.s3.deployments import ACCOUNTS, PASSWORD, USER
+from lib.s3.port import Raw, head, reload
 from lib.server import until
-from port_tests import reload
 from run import test
 
 DENIED = "AccessDenied"

@@ -19,17 +19,15 @@ import time
 from collections import Counter
 from pathlib import Path
 
-from http_tests import Raw, head
 from lib.certs import Certs
+from lib.s3.access import PUBLIC, fill
 from lib.s3.deployments import ACCOUNTS, MIB, USER, Response, Skip, running
+from lib.s3.port import PATIENT, Raw, head, text_of
 from lib.server import HANG_S, until
-from policy_tests import PUBLIC, fill
-from port_tests import text_of
 from run import test
 
 IS_FULL = bool(os.environ.get("S3_FULL_LOAD"))
 LIMIT_MIB, UPLOADS, DOWNLOADS, DOWNLOAD_MIB = (512, 5000, 2000, 32) if IS_FULL else (256, 300, 120, 2)
-PATIENT = 'head_timeout: "1h", idle_timeout: "1h", stall_timeout: "1h"\n'
 NOISE = random.Random(0).randbytes(1_000_000)
 
 

@@ -3,12 +3,11 @@
 import socket
 import time
 
-from auth_tests import post, signed_form
-from http_tests import Raw, head
+from lib.s3.access import DENIED, ask, fill, post, signed_form
 from lib.s3.deployments import MIB, PASSWORD, USER, error_of, running
+from lib.s3.port import Raw, head
 from lib.s3.programs import Programs
 from lib.server import until
-from policy_tests import DENIED, ask, fill
 from run import test
 
 ENCRYPTED, STORE_KEY = {"x-amz-server-side-encryption": "AES256"}, 'max_file: 1GB, key: "0123456789abcdef0123456789abcdef"'

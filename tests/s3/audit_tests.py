@@ -6,11 +6,11 @@ import re
 
 from lib.cluster.rig import ask
 from lib.cluster.stored_keys import key
+from lib.s3.access import POLICY_KEY
 from lib.s3.deployments import MIB, USER, error_of
+from lib.s3.versions import KEY, ONE, meta_subject, plain_bucket, put, set_versioning, update
 from lib.server import until
-from policy_tests import POLICY_KEY
 from run import test
-from version_tests import KEY, ONE, meta_subject, plain_bucket, put, set_versioning, update
 
 
 def authors(servers):

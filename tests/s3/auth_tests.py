@@ -1,9 +1,7 @@
 """Signatures, logins, the digests and framing of bodies, and forms."""
 
-import base64
 import contextlib
 import hashlib
-import hmac
 import http.client
 import http.server
 import io
@@ -11,20 +9,19 @@ import json
 import random
 import ssl
 import tempfile
-import threading
 import time
 import urllib.parse
 import zlib
 from datetime import timedelta
 
 import minio
-import urllib3
 from botocore import UNSIGNED
 from botocore.auth import S3SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 from lib.certs import Certs
 from lib.identity import Key
+from lib.s3.access import b64, content, login, outcome, post, resolver, signed_form
 from lib.s3.deployments import ACCOUNTS, MIB, PASSWORD, USER, Response, error_of
 from lib.server import HANG_S, until
 from run import test
@@ -32,20 +29,8 @@ from run import test
 BCRYPT = "$2a$04$" + "N9qo8uLOickgx2ZMRZoMye" + "IjZAgcfl7p92ldGxad68LJZdL17lhWy"
 
 
-def b64(data):
-    return base64.b64encode(data).decode()
-
-
 def crc32(data):
     return b64(zlib.crc32(data).to_bytes(4, "big"))
-
-
-def outcome(response):
-    return response.code or response.status
-
-
-def content(client, bucket, key):
-    return client.get_object(Bucket=bucket, Key=key)["Body"].read()
 
 
 def connect(server):
@@ -408,10 +393,6 @@ def each_request_has_its_own_user_and_a_reload_holds_from_the_next(context):
         )
 
 
-def login(servers, key, secret="any", **headers):
-    return outcome(servers.request("GET", "/", headers=headers, key=key, secret=secret))
-
-
 @test(servers=(1,))
 def a_single_user_a_token_and_a_callout(context):
     with context.start(conf="authorization { user: ann, password: word }\n") as servers:
@@ -476,28 +457,6 @@ def a_server_without_logins_takes_any_signature_but_no_foreign_web_page(context)
             )
             until(lambda: login(servers, "any") == "InvalidAccessKeyId", "the keys")
             assert [login(servers, "K", "word"), login(servers, None)] == [200, "AccessDenied"]
-
-
-@contextlib.contextmanager
-def resolver(tokens):
-    """The URL of a web server that has the JWTs of accounts."""
-
-    class Handler(http.server.BaseHTTPRequestHandler):
-        def do_GET(self):
-            token = tokens.get(self.path.rpartition("/")[2], "")
-            self.send_response(200 if token or self.path.endswith("/") else 404)
-            self.end_headers()
-            self.wfile.write(token.encode())
-
-        def log_message(self, *_):
-            pass
-
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as web:
-        threading.Thread(target=web.serve_forever, args=(0.02,), daemon=True).start()
-        try:
-            yield f"http://127.0.0.1:{web.server_port}/accounts/"
-        finally:
-            web.shutdown()
 
 
 @test(servers=(1,))
@@ -599,26 +558,6 @@ def a_certificate_names_the_user(context):
                         name,
                         key,
                     )
-
-
-def post(servers, fields, data, at=0, headers=None, cut=0, bucket="b12"):
-    parts = [*fields.items(), ("file", ("photo é.txt", data)), ("submit", "Upload")]
-    body, kind = urllib3.encode_multipart_formdata(parts)
-    headers = {"Content-Type": kind} | (headers or {})
-    return servers.request("POST", f"/{bucket}", body[: len(body) - cut], headers, at, key=None)
-
-
-def signed_form(conditions=(), expiration="2100-01-01T00:00:00Z", secret=PASSWORD, **fields):
-    """Of version 2, with a condition for each field."""
-    fields = {"key": "k"} | {name.replace("__", "-"): value for name, value in fields.items()}
-    conditions = [
-        {"bucket": "b12"},
-        *({name: value} for name, value in fields.items()),
-        *conditions,
-    ]
-    policy = b64(json.dumps({"expiration": expiration, "conditions": conditions}).encode())
-    signature = b64(hmac.digest(secret.encode(), policy.encode(), "sha1"))
-    return fields | {"AWSAccessKeyId": USER, "PoLiCy": policy, "signature": signature}
 
 
 @test()

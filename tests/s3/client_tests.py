@@ -1,22 +1,17 @@
 """The objects of the Java and JavaScript clients, as S3 sees them."""
 
 import json
-from pathlib import Path
 
-from full_tests import until_level_11
 from lib.cluster.key_application import run_application
 from lib.paths import ROOT
 from lib.s3.deployments import PASSWORD, USER
+from lib.s3.manual import JAVA, SOURCES
+from lib.s3.objects import read, until_chunks, until_level_11
 from lib.s3.programs import Programs
+from lib.s3.versions import ONE, PAST, history, keys, plain_bucket, put, put_rules, rule, set_versioning, versioned_bucket
 from lib.server import until
-from lifecycle_tests import PAST, keys, put_rules, rule
 from run import test
-from version_tests import ONE, history, plain_bucket, put, set_versioning, versioned_bucket
-from write_tests import read, until_chunks
 
-JNATS = ROOT / ".deps/jnats-2.26.0.jar"
-JAVA = "java", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-cp", JNATS
-SOURCES = Path(__file__).with_name("java")
 # Each has a + or a / in base64. The last has a third spelling, in Latin-1.
 REPORT, ASKED, OLD, RENAMED, THREE_FORMS = "tmp/отчёт.pdf", "ab?", "ab>", "ab~", "é?"
 

@@ -9,10 +9,10 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from auth_tests import resolver
 from lib.cluster.replicas import as_operator
 from lib.cluster.rig import ask
 from lib.identity import Key
+from lib.s3.access import resolver
 from lib.s3.deployments import ACCOUNTS, PASSWORD, USER, running
 from lib.server import HANG_S, Server, until
 from run import test

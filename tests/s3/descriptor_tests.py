@@ -6,13 +6,13 @@ import os
 import resource
 import socket
 
-from admission_tests import PATIENT
 from lib.s3.deployments import ACCOUNTS, MIB, error_of
+from lib.s3.objects import make_bucket, read
+from lib.s3.port import PATIENT
+from lib.s3.versions import KEY, history, put, versioned_bucket
 from lib.server import HANG_S, until
 from lib.wire import Wire
 from run import test
-from version_tests import KEY, history, put, versioned_bucket
-from write_tests import make_bucket, read
 
 
 @test(servers=(3,))

@@ -1,9 +1,9 @@
 """A bucket's events, as a durable consumer gets them."""
 
 from lib.s3.programs import Programs
+from lib.s3.versions import ONE, meta_subject, plain_bucket, put
 from lib.server import until
 from run import test
-from version_tests import ONE, meta_subject, plain_bucket, put
 
 
 @test()

@@ -7,79 +7,20 @@ import itertools
 import json
 import os
 import signal
-import threading
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 
-from lib.cluster.rig import ask, hold_port, store
-from lib.line import Line
-from lib.s3.deployments import ACCOUNTS, MIB, running
+from lib.cluster.rig import ask, store
+from lib.s3.access import b64
+from lib.s3.deployments import ACCOUNTS, MIB
+from lib.s3.failover import ABSENT, succeed, with_stalls
+from lib.s3.objects import CHUNK, etag, make_bucket, until_chunks
 from lib.server import HANG_S, until
 from lib.wire import Msg
 from model import Content, Register, now
 from run import test
-from write_tests import CHUNK, b64, etag, make_bucket, until_chunks
 
-ABSENT = {"If-None-Match": "*"}
 TAGS = b"<Tagging><TagSet><Tag><Key>k</Key><Value>tagged</Value></Tag></TagSet></Tagging>"
-
-
-class StallingLine(Line):
-    """Calls wait(is_lane) of a direction before it carries bytes."""
-
-    def __init__(self, wait_out, wait_back):
-        super().__init__()
-        self.waits, self.lanes = itertools.cycle((wait_out, wait_back)), set()
-
-    def carry(self, source, sink, admit):
-        wait = next(self.waits)
-
-        def hold(data):
-            if b'"is_lane":true' in data:
-                self.lanes |= {source, sink}
-            if data:
-                wait(source in self.lanes)
-
-        super().carry(source, sink, hold)
-
-
-@contextlib.contextmanager
-def with_stalls(context):
-    """The servers, and stalled(pairs): meanwhile the first of each pair gets no byte to the second."""
-    servers, held, change = context.prepare(), set(), threading.Condition()
-
-    def gate(sender, receiver):
-        def wait(is_lane):
-            with change:
-                change.wait_for(lambda: (sender, receiver, is_lane) not in held)
-
-        return wait
-
-    @contextlib.contextmanager
-    def stalled(pairs, only_lanes=False):
-        held.update((servers[a], servers[b], is_lane) for a, b in pairs for is_lane in (True, only_lanes))
-        try:
-            yield
-        finally:
-            with change:
-                held.clear()
-                change.notify_all()
-
-    with contextlib.ExitStack() as stack:
-        for member in servers:
-            member.block += f'advertise: "127.0.0.1:{stack.enter_context(hold_port()).getsockname()[1]}"'
-            member.routes = []
-        for a, b in itertools.permutations(servers, 2):
-            line = stack.enter_context(StallingLine(gate(a, b), gate(b, a)))
-            a.routes.append(f"nats://127.0.0.1:{line.to(b.cluster_port)}")
-        with running(servers):
-            yield servers, stalled
-
-
-def succeed(servers, *request, **options):
-    response = servers.patient_request(*request, **options)
-    assert response.status in (200, 204) and not response.code, (request[:2], response)
-    return response
 
 
 def begin_upload(servers, key, at):

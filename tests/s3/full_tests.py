@@ -8,11 +8,11 @@ import struct
 from lib.cluster.clocks import give_clock
 from lib.cluster.rig import ask
 from lib.s3.deployments import MIB, error_of, running
+from lib.s3.objects import make_bucket, until_chunks, until_level_11
 from lib.s3.programs import Programs
+from lib.s3.versions import meta_subject
 from lib.server import until
 from run import Skip, test
-from version_tests import meta_subject
-from write_tests import make_bucket, until_chunks
 
 IS_FULL_AT = 12  # in the control file of the fault layer
 DEL = {"KV-Operation": "DEL"}
@@ -21,10 +21,6 @@ PURGE = {"KV-Operation": "PURGE"} | ROLLUP
 HISTORIES = {"last": 1, "kept": 64}
 KEYS = "del", "purge", "twice", "race", "txn-del", "txn-purge", "batch", "range.1", "range.2", "stays"
 STREAMS = "KV_last", "KV_kept", "OBJ_one", "OBJ_versioned"
-
-
-def until_level_11(servers):
-    until(lambda: all(one.get("/jsz").get("meta_cluster", {}).get("hw_level", 11) >= 11 for one in servers), "level 11")
 
 
 def publish(wire, subject, data=b"", headers=None):

@@ -10,12 +10,12 @@ from pathlib import Path
 from lib.paths import ROOT
 from lib.processes import Process
 from lib.s3.deployments import MIB, PASSWORD, USER, Context
+from lib.s3.manual import END_JOBS, run_script, script_of, text_of
 from lib.s3.programs import Programs
 from lib.s3.redis_server import Redis
 from lib.server import HANG_S, free_port
 from run import test
 
-END_JOBS = "trap 'kill $(jobs -p) 2>/dev/null || :' EXIT\n"
 NATS_JS = """node --input-type=module <<'END'
 import { readFileSync } from "node:fs";
 import { connect } from "@nats-io/transport-node";
@@ -27,25 +27,8 @@ END
 """
 
 
-def script_of(text):
-    """One bash program of the blocks, in their order. It has no other language."""
-    blocks = re.findall(r"^```(\w*)\n(.*?)^```", text, re.S | re.M)
-    assert blocks and {language for language, _ in blocks} <= {"sh", "python"}
-    return [code if language == "sh" else f"{sys.executable} - <<'END'\n{code}END\n" for language, code in blocks]
-
-
-def text_of(page, title):
-    return (ROOT / "docs" / page).read_text().partition(f"\n## {title}\n")[2].partition("\n## ")[0]
-
-
 def section(title):
     return script_of(text_of("operations/from-redis-and-s3.md", title))
-
-
-def run_script(context, programs, blocks, **env):
-    (programs.folder / "bin/holdwater").symlink_to(context.binary)
-    (programs.folder / "steps.sh").write_text(END_JOBS + "".join(blocks))
-    return programs.run("bash", "-euo", "pipefail", "steps.sh", **env)
 
 
 @test(brief=1)

@@ -1,8 +1,6 @@
 """HTTP on the S3 port, seen through raw sockets: connections, limits, routing and refusals."""
 
-import base64
 import contextlib
-import email.utils
 import http.client
 import os
 import re
@@ -13,79 +11,21 @@ import ssl
 import subprocess
 import tempfile
 import urllib.parse
-import zlib
 from concurrent.futures import ThreadPoolExecutor
 from xml.etree import ElementTree
 
 import botocore.session
 from botocore.exceptions import ClientError
-from lib.s3.deployments import ACCOUNTS, MIB, PASSWORD, SESSION, USER, Response
+from lib.s3.deployments import ACCOUNTS, MIB, PASSWORD, SESSION, USER
+from lib.s3.port import Raw, crc32, head
 from lib.server import HANG_S, until
 from run import test
 
 PUBLIC = f"no_auth_user: {USER}\n"
 
 
-def head(method, target, *headers, length=None, version="1.1", host="127.0.0.1"):
-    lines = [f"{method} {target} HTTP/{version}", f"Host: {host}", *headers]
-    if length is not None:
-        lines.append(f"Content-Length: {length}")
-    return "\r\n".join([*lines, "", ""]).encode()
-
-
 def put(target, body, *headers, **options):
     return head("PUT", target, *headers, length=len(body), **options) + body
-
-
-class Raw:
-    """One connection. It reads exactly what a response declares, so stray bytes spoil the next."""
-
-    def __init__(self, member, sent=b"", tls=None):
-        self.socket = socket.create_connection(("127.0.0.1", member.s3_port), HANG_S)
-        if tls:
-            self.socket = tls.wrap_socket(self.socket, server_hostname="127.0.0.1")
-        self.file = self.socket.makefile("rb")
-        self.send(sent)
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.file.close()
-        self.socket.close()
-
-    def send(self, data):
-        self.socket.sendall(data)
-
-    def half_close(self):
-        self.socket.shutdown(socket.SHUT_WR)
-
-    def response(self, has_body=True):
-        line = self.file.readline()
-        assert re.fullmatch(rb"HTTP/1\.1 \d{3} [A-Za-z ]+\r\n", line) and b"Unknown" not in line, (
-            line
-        )
-        status, headers = int(line.split()[1]), http.client.parse_headers(self.file)
-        if status != 100:
-            assert headers["Server"] and headers["x-amz-request-id"], headers
-            date = email.utils.parsedate_to_datetime(headers["Date"])
-            assert email.utils.format_datetime(date, usegmt=True) == headers["Date"]
-        if status in (100, 204, 304):
-            assert "Content-Length" not in headers, headers
-            has_body = False
-        return Response(
-            status, headers, self.file.read(int(headers["Content-Length"])) if has_body else b""
-        )
-
-    def ask(self, data, has_body=True):
-        self.send(data)
-        return self.response(has_body)
-
-    def last_response(self):
-        response = self.response()
-        assert response.headers["Connection"] == "close", response.headers
-        assert self.file.read() == b""
-        return response
 
 
 def ask(member, data):
@@ -298,10 +238,6 @@ def check_limits(member):
             "POST", "/box?delete", "Content-MD5: " + "A" * 22 + "==", length=4 * MIB + 1
         )
         assert raw.ask(too_long).code == "MaxMessageLengthExceeded"
-
-
-def crc32(data):
-    return base64.b64encode(zlib.crc32(data).to_bytes(4, "big")).decode()
 
 
 def check_names(servers):

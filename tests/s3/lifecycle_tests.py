@@ -7,30 +7,16 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
 
-from full_tests import until_level_11
 from lib.s3.deployments import error_of
+from lib.s3.objects import make_bucket, until_chunks, until_level_11
 from lib.s3.programs import Programs
+from lib.s3.versions import ONE, PAST, history, keys, listed, plain_bucket, put, put_rules, rule, set_setting, update, versioned_bucket
 from lib.server import until
 from run import test
-from version_tests import ONE, history, listed, plain_bucket, put, set_setting, update, versioned_bucket
-from write_tests import make_bucket, until_chunks
 
-PAST = {"Date": datetime(2020, 1, 1, tzinfo=UTC)}
 DAY = {"Days": 1}
 TAG = {"Key": "k", "Value": "v"}
 ABORT = {"AbortIncompleteMultipartUpload": {"DaysAfterInitiation": 2}}
-
-
-def rule(name="r", where=None, **more):
-    return {"ID": name, "Status": "Enabled", "Filter": where or {}} | more
-
-
-def put_rules(s3, rules, **more):
-    return s3.put_bucket_lifecycle_configuration(**ONE, LifecycleConfiguration={"Rules": rules}, **more)
-
-
-def keys(s3):
-    return [one["Key"] for one in s3.list_objects_v2(**ONE).get("Contents", [])]
 
 
 def count_versions(s3):

@@ -7,8 +7,8 @@ import socket
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from admission_tests import PATIENT
 from lib.s3.deployments import ACCOUNTS, MIB, USER, Skip
+from lib.s3.port import PATIENT
 from lib.server import HANG_S
 from run import test
 

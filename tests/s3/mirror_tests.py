@@ -1,8 +1,8 @@
 """Mirrors of buckets: what they serve after an absence, and after their promotion."""
 
 from lib.s3.deployments import error_of
+from lib.s3.objects import END, A, B, Upload, chunks_of, read, state, subjects, until_messages
 from lib.server import until
-from multipart_tests import END, A, B, Upload, chunks_of, state, subjects, until_messages
 from run import test
 
 
@@ -33,10 +33,6 @@ def disconnect(servers):
                 for stream in account.get("stream_detail", []):
                     for consumer in stream.get("direct_consumer_detail", []):
                         wire.api(f"CONSUMER.DELETE.OBJ_b12.{consumer['name']}")
-
-
-def read(s3, bucket, key):
-    return s3.get_object(Bucket=bucket, Key=key)["Body"].read()
 
 
 @test()

@@ -2,9 +2,7 @@
 
 import asyncio
 import base64
-import contextlib
 import hashlib
-import http.client
 import json
 import os
 import random
@@ -12,95 +10,20 @@ import re
 import subprocess
 import sys
 import tempfile
-import zlib
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from botocore.exceptions import ClientError
 from lib.paths import ROOT
 from lib.s3.deployments import MIB, PASSWORD, USER, error_of
+from lib.s3.objects import CHUNK, END, A, B, C, Upload, chunks_of, listed, state, subjects, until_messages
+from lib.s3.port import crc32
 from lib.server import HANG_S, until
 from run import test
-
-CHUNK = 128 * 1024
-# Parts that may come before another one. None ends with a whole chunk, or a whole block of SHA-256.
-A, B, C = (random.Random(seed).randbytes(5 * MIB + 1000 * seed + 1) for seed in (1, 2, 3))
-END = b"the last part"
-
-
-def chunks_of(*parts):
-    return sum(-(-len(part) // CHUNK) for part in parts)
 
 
 def etag_of(*parts):
     return f'"{hashlib.md5(b"".join(hashlib.md5(part).digest() for part in parts)).hexdigest()}-{len(parts)}"'
-
-
-def listed(parts):
-    return [{"PartNumber": number, "ETag": f'"{hashlib.md5(data).hexdigest()}"'} for number, data in parts.items()]
-
-
-def crc32(data):
-    return base64.b64encode(zlib.crc32(data).to_bytes(4, "big")).decode()
-
-
-class Upload:
-    """Each method takes another client as `s3`."""
-
-    def __init__(self, s3, key, bucket="b12", **options):
-        self.s3 = s3
-        self.created = s3.create_multipart_upload(Bucket=bucket, Key=key, **options)
-        self.id = self.created["UploadId"]
-        self.name = {"Bucket": bucket, "Key": key, "UploadId": self.id}
-        if self.created["ResponseMetadata"]["RetryAttempts"]:  # an attempt with a 500 may have begun another
-            for other in s3.list_multipart_uploads(Bucket=bucket, Prefix=key)["Uploads"]:
-                if other["Key"] == key and other["UploadId"] != self.id:
-                    s3.abort_multipart_upload(**self.name | {"UploadId": other["UploadId"]})
-
-    def send(self, number, data, s3=None, **options):
-        return (s3 or self.s3).upload_part(**self.name, PartNumber=number, Body=data, **options)
-
-    def complete(self, parts, s3=None, **options):
-        """parts: their bytes by number, or the list itself."""
-        parts = listed(parts) if isinstance(parts, dict) else parts
-        return (s3 or self.s3).complete_multipart_upload(**self.name, MultipartUpload={"Parts": parts}, **options)
-
-    def abort(self, s3=None):
-        return (s3 or self.s3).abort_multipart_upload(**self.name)
-
-    def parts(self, s3=None):
-        found = (s3 or self.s3).list_parts(**self.name).get("Parts", [])
-        return [{"PartNumber": part["PartNumber"], "ETag": part["ETag"]} for part in found]
-
-    def target(self, number=None):
-        return f"/{self.name['Bucket']}/{self.name['Key']}?{f'partNumber={number}&' if number else ''}uploadId={self.id}"
-
-    @contextlib.contextmanager
-    def half_sent(self, servers, number, data, at=0):
-        """When some of the part is stored, gives a function that sends the rest and returns the status."""
-        before = state(servers, at)["last_seq"]
-        headers = servers.signed_headers("PUT", self.target(number), data, at=at) | {"Content-Length": len(data)}
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", servers[at].s3_port, timeout=HANG_S)) as connection:
-            connection.request("PUT", self.target(number), data[: 2 * MIB], headers)
-            until(lambda: state(servers, at)["last_seq"] >= before + 8, "the first chunks")
-
-            def finish():
-                connection.send(data[2 * MIB :])
-                return connection.getresponse().status
-
-            yield finish
-
-
-def state(servers, at=0, bucket="b12"):
-    return servers.stream_info(bucket, at)["state"]
-
-
-def subjects(servers):
-    return servers.stream_info("b12", subjects_filter=">")["state"]["subjects"]
-
-
-def until_messages(servers, count, at=0, bucket="b12"):
-    until(lambda: state(servers, at, bucket)["messages"] == count, lambda: f"{count} messages: {state(servers, at, bucket)}")
 
 
 def bucket_and_follower(servers):

@@ -7,12 +7,12 @@ import sys
 import tempfile
 import types
 
-from client_tests import JAVA, SOURCES
 from lib.cluster.regions import SuperCluster
 from lib.cluster.replicas import as_operator
 from lib.cluster.rig import ask
 from lib.cluster.stored_keys import key, until_level
 from lib.paths import ROOT
+from lib.s3.manual import JAVA, SOURCES
 from lib.server import HANG_S, until
 from run import test
 

@@ -19,14 +19,14 @@ from pathlib import Path
 
 from boto3.s3.transfer import TransferConfig
 from botocore.exceptions import ClientError, IncompleteReadError, ResponseStreamingError
-from failover_tests import ABSENT, succeed, with_stalls
 from lib.cluster.rig import hold_port
 from lib.paths import ROOT
 from lib.processes import Process
 from lib.s3.deployments import MIB, Servers
+from lib.s3.failover import ABSENT, succeed, with_stalls
+from lib.s3.objects import make_bucket, read
 from lib.server import HANG_S, until
 from run import test
-from write_tests import make_bucket, read
 
 
 def configuration(folder, port, upstream_ports, certificates):

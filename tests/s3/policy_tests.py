@@ -3,52 +3,20 @@
 import base64
 import json
 
-from auth_tests import outcome, post
 from botocore import UNSIGNED
-from lib.cluster.stored_keys import key, until_level
+from lib.cluster.stored_keys import key
 from lib.identity import Key
+from lib.s3.access import DENIED, POLICY_KEY, PUBLIC, allow, ask, fill, outcome, policy, post
 from lib.s3.deployments import ACCOUNTS, PASSWORD, USER, error_of
+from lib.s3.port import reload
 from lib.s3.programs import Programs
+from lib.s3.versions import set_setting
 from lib.server import until
-from port_tests import reload
 from run import test
-from version_tests import set_setting
 
-DENIED, POLICY_KEY = "AccessDenied", "_holdwater.s3.policy"
 NOTHING = 'password: word, permissions { publish { deny: ">" } }'
 USERS = ACCOUNTS.replace("users: [", f"users: [{{user: ann, {NOTHING}}}, {{user: bob, {NOTHING}}}, ", 1)
 TWO_ACCOUNTS = USERS.replace("  SYS", "  B { jetstream: enabled, users: [{user: other, password: word}] }\n  SYS", 1)
-
-
-def allow(actions, *resources, to="*", **more):
-    return {
-        "Effect": "Allow",
-        "Principal": {"AWS": to.split()},
-        "Action": [f"s3:{action}" for action in actions.split()],
-        "Resource": [f"arn:aws:s3:::{resource}" for resource in resources],
-    } | more
-
-
-def policy(*statements):
-    return json.dumps({"Version": "2012-10-17", "Statement": statements}, indent=1)
-
-
-PUBLIC = policy(allow("GetObject", "b12/pub/*"))
-
-
-def fill(servers, *buckets, **login):
-    for member in servers:
-        until_level(member)
-    s3 = servers.client(**login)
-    for bucket in buckets:
-        s3.create_bucket(Bucket=bucket)
-        for name in "pub/a", "secret":
-            s3.put_object(Bucket=bucket, Key=name, Body=name.encode())
-    return s3
-
-
-def ask(servers, target, method="GET", key=None, secret="word", **options):
-    return outcome(servers.patient_request(method, target, key=key, secret=secret, **options))
 
 
 def everywhere(servers, target):

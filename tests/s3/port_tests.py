@@ -13,12 +13,12 @@ import ssl
 import subprocess
 import sys
 import tempfile
-import urllib.request
 from pathlib import Path
 
 from lib.certs import Certs
 from lib.paths import ROOT
 from lib.s3.deployments import ACCOUNTS, PASSWORD, USER, Skip, running
+from lib.s3.port import reload, text_of
 from lib.server import HANG_S, Server, free_port, until
 from lib.wire import Wire
 from run import test
@@ -62,18 +62,8 @@ def is_closed(connection):
         return True
 
 
-def reload(member, old, new):
-    assert old in member.more
-    member.reload(more=member.more.replace(old, new))
-
-
 def s3_rows(member, query=""):
     return [row for row in member.get(f"/connz?auth=1{query}")["connections"] if row["type"] == "s3"]
-
-
-def text_of(url):
-    with urllib.request.urlopen(url, timeout=HANG_S) as response:
-        return response.read().decode()
 
 
 @test(servers=(1,))

@@ -10,9 +10,9 @@ import os
 import random
 import socket
 import subprocess
-import zlib
 
 from lib.s3.deployments import ACCOUNTS, MIB, PASSWORD, USER, Skip, error_of
+from lib.s3.port import crc32
 from lib.server import HANG_S, until
 from nats.js.api import ObjectMeta
 from run import test
@@ -23,10 +23,6 @@ CHUNK = 128 * 1024
 
 def content(size, seed=0):
     return random.Random(seed).randbytes(size)
-
-
-def crc32(data):
-    return base64.b64encode(zlib.crc32(data).to_bytes(4, "big")).decode()
 
 
 def make_bucket(servers, bucket, replicas=None, **config):

@@ -1,6 +1,6 @@
 """Has recovery.py follow the manual with the Debian package."""
 
-from production_tests import run_with_package
+from lib.s3.manual import run_with_package
 from run import test
 
 

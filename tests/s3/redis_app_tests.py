@@ -19,10 +19,9 @@ from lib.paths import ROOT
 from lib.processes import Process
 from lib.s3.deployments import PASSWORD, USER
 from lib.s3.programs import Programs
+from lib.s3.redis_copies import BUCKET, command, ends_with, in_background, stop, until_said, value_of
 from lib.s3.redis_server import Redis
 from lib.server import HANG_S, until
-from redis_source_tests import stop
-from redis_tests import BUCKET, command, ends_with, in_background, until_said, value_of
 from run import test
 
 raises = TestCase().assertRaisesRegex

@@ -5,11 +5,10 @@ import signal
 from pathlib import Path
 
 from lib.cluster.rig import hold_port
+from lib.s3.redis_copies import PRIMARY, READER, as_reader, command, ends_with, in_background, last_revision, stop, until_link, until_said, value_of
 from lib.s3.redis_server import Redis
 from lib.server import until
 from redis.crc import key_slot
-from redis_source_tests import PRIMARY, READER, as_reader, last_revision, stop, until_link
-from redis_tests import command, ends_with, in_background, until_said, value_of
 from run import test
 
 RANGES = ((0, 5460), (5461, 10922), (10923, 16383))

@@ -6,21 +6,10 @@ import socket
 import threading
 from pathlib import Path
 
+from lib.s3.redis_copies import PRIMARY, READER, as_reader, command, ends_with, in_background, last_revision, stop, until_link, until_said, value_of
 from lib.s3.redis_server import Redis
 from lib.server import HANG_S, until
-from redis_tests import command, ends_with, in_background, until_said, value_of
 from run import test
-
-READER = ("--user", "reader", "on", ">word", "~*", "&*", "+@read", "+@connection", "+time", "+subscribe")
-PRIMARY = ("--repl-diskless-sync-delay", "0", "--repl-ping-replica-period", "1")
-
-
-def as_reader(old):
-    return old.url.replace("//", "//reader:word@")
-
-
-def until_link(replica, status):
-    until(lambda: replica.client.info("replication")["master_link_status"] == status, f"the link {status}")
 
 
 @contextlib.contextmanager
@@ -28,15 +17,6 @@ def replica_of(primary, *options, **more):
     with Redis("--replicaof", "127.0.0.1", str(primary.port), *options, **more) as replica:
         until_link(replica, "up")
         yield replica
-
-
-def last_revision(wire):
-    return wire.api("STREAM.INFO.KV_cache")["state"]["last_seq"]
-
-
-def stop(copy):
-    copy.send_signal(signal.SIGTERM)
-    return copy.wait(HANG_S)
 
 
 @test(servers=(1,))

@@ -1,61 +1,17 @@
 """`holdwater copy-redis`, against a real Redis."""
 
-import contextlib
 import json
-import os
 import random
 import signal
-import subprocess
 import tempfile
 import threading
-from pathlib import Path
 
 from lib.certs import Certs
 from lib.s3.deployments import ACCOUNTS, PASSWORD, USER
+from lib.s3.redis_copies import BUCKET, command, ends_with, in_background, until_said, value_of
 from lib.s3.redis_server import Redis
 from lib.server import HANG_S, Server, until
 from run import test
-
-BUCKET = {"name": "KV_cache", "subjects": ["$KV.cache.>"], "allow_direct": True, "discard": "new", "max_msgs_per_subject": 1}
-
-
-def command(context, source, servers, *words):
-    urls = ",".join(f"nats://{USER}:{PASSWORD}@{member.client_url}" for member in servers)
-    return [context.binary, "copy-redis", "--from", source, "--to", urls, "--bucket", "cache", *words]
-
-
-def ends_with(code, words, **env):
-    done = subprocess.run(words, capture_output=True, text=True, timeout=HANG_S, env=os.environ | env)
-    assert done.returncode == code, done
-    return done.stdout + done.stderr
-
-
-@contextlib.contextmanager
-def in_background(words):
-    """The process, whose said() is its output so far."""
-    with tempfile.NamedTemporaryFile() as output:
-        process = subprocess.Popen(words, stdout=output, stderr=output)
-        process.said = Path(output.name).read_text
-        try:
-            yield process
-        except Exception as error:
-            error.add_note(process.said()[-2000:])
-            raise
-        finally:
-            process.kill()
-            process.wait()
-
-
-def until_said(process, text, times=1):
-    until(lambda: process.said().count(text) >= times or process.poll() is not None, text)
-    assert process.said().count(text) >= times
-
-
-def value_of(wire, key):
-    """None if the bucket has none."""
-    answer = until(lambda: wire.request(f"$JS.API.DIRECT.GET.KV_cache.$KV.cache.{key}", b"", timeout=3), key)
-    is_gone = "KV-Operation" in answer.headers or "Marker-Reason" in answer.headers or "Nats-Sequence" not in answer.headers
-    return None if is_gone else answer.data
 
 
 @test()

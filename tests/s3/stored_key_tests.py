@@ -10,18 +10,17 @@ import tempfile
 import textwrap
 from pathlib import Path
 
-from auth_tests import content, login, outcome, post, resolver
-from guide_tests import text_of
-from http_tests import Raw, head
 from lib.certs import Certs
 from lib.cluster.rig import SYSTEM
 from lib.cluster.stored_keys import assert_keys, assert_logins, credentials, key, presign, run_key, until_level, verdict
 from lib.identity import Key, creds, unseal
+from lib.s3.access import content, login, outcome, post, resolver
 from lib.s3.deployments import ACCOUNTS, PASSWORD, USER, error_of
+from lib.s3.manual import text_of
+from lib.s3.port import Raw, head, reload
 from lib.s3.programs import Programs
 from lib.server import until
 from lib.wire import Wire
-from port_tests import reload
 from run import test
 
 DENIED, UNKNOWN = "AccessDenied", "InvalidAccessKeyId"

@@ -14,8 +14,8 @@ from pathlib import Path
 from lib.cluster.stored_keys import key
 from lib.s3.deployments import MIB, PASSWORD, USER, error_of
 from lib.s3.programs import Programs
+from lib.s3.versions import KEY, ONE, history, meta_subject, plain_bucket, put, set_versioning, versioned_bucket
 from run import test
-from version_tests import KEY, ONE, history, meta_subject, plain_bucket, put, set_versioning, versioned_bucket
 
 JAVASCRIPT = Path(__file__).with_name("javascript")
 NAMES = ("empty", "plain.txt", "a b+c&d=e%.txt", "deep/er/é ü.bin", "deep/large.bin")

@@ -16,11 +16,12 @@ from concurrent.futures import ThreadPoolExecutor
 import nats.js.api
 from botocore.exceptions import ClientError
 from lib.cluster.rig import ask
+from lib.s3.access import b64
 from lib.s3.deployments import MIB, PASSWORD, USER, error_of
+from lib.s3.objects import CHUNK, chunk_subjects, etag, make_bucket, read, stream_config, until_chunks
 from lib.server import HANG_S, until
 from run import test
 
-CHUNK = 128 * 1024
 NATS_CLI = os.path.join(os.path.dirname(__file__), "..", "..", ".deps", "nats")
 LIMITED = """accounts {
   A { jetstream: enabled, users: [
@@ -33,50 +34,6 @@ LIMITED = """accounts {
 }
 system_account: SYS
 """
-
-
-def b64(data):
-    return base64.b64encode(data).decode()
-
-
-def etag(data):
-    return f'"{hashlib.md5(data).hexdigest()}"'
-
-
-def stream_config(name, **more):
-    """As NATS clients make a bucket."""
-    subjects = [f"$O.{name}.C.>", f"$O.{name}.M.>"]
-    return {
-        "name": f"OBJ_{name}",
-        "subjects": subjects,
-        "discard": "new",
-        "allow_rollup_hdrs": True,
-    } | more
-
-
-def make_bucket(servers, name, **more):
-    """Returns the index of a server that does not lead it, if there is one."""
-    config = stream_config(name, num_replicas=len(servers), allow_direct=True) | more
-    with servers.wire() as wire:
-        until(lambda: "error" not in wire.api(f"STREAM.CREATE.OBJ_{name}", config), "the bucket")
-    return servers.leader(name) + 1
-
-
-def chunk_subjects(servers, bucket):
-    state = servers.stream_info(bucket, subjects_filter=f"$O.{bucket}.C.>")["state"]
-    return state.get("subjects") or {}
-
-
-def until_chunks(servers, bucket, *counts):
-    """The bucket has the chunks of so many objects, and no others."""
-    until(
-        lambda: sorted(chunk_subjects(servers, bucket).values()) == sorted(counts),
-        f"chunks {counts}",
-    )
-
-
-def read(s3, bucket, key):
-    return s3.get_object(Bucket=bucket, Key=key)["Body"].read()
 
 
 def tags_of(s3, bucket, key):

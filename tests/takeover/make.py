@@ -15,9 +15,9 @@ from pathlib import Path
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from lib.blackbox.takeover import ACCOUNTS, FIXTURE_KINDS, empty, look, small, without_birth
 from lib.server import Server
 from lib.wire import Wire
-from takeover_tests import ACCOUNTS, FIXTURE_KINDS, empty, look, small, without_birth
 
 
 def add(archive: tarfile.TarFile, name: str, data: bytes) -> None:

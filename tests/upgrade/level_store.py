@@ -4,7 +4,7 @@ the log behind theirs."""
 from pathlib import Path
 
 import cluster_store
-from level_tests import level_of, pin, until_level
+from lib.cluster.levels import level_of, pin, until_level
 from lib.cluster.rig import Cluster
 from lib.server import until
 

@@ -8,9 +8,9 @@ import tempfile
 from pathlib import Path
 
 import cluster_store
-from catalog_tests import back_up_and_delete, restore
 from level_store import LEVEL, pin_all
-from level_tests import until_level
+from lib.cluster.backups import back_up_and_delete, restore
+from lib.cluster.levels import until_level
 from lib.cluster.replicas import create_filled, until_on
 from lib.cluster.rig import Cluster
 from lib.server import until

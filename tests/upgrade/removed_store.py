@@ -6,8 +6,8 @@ import tempfile
 from pathlib import Path
 
 import cluster_store  # noqa: F401 (it puts tests/cluster on the path)
-from key_login_tests import assert_names_n3, remove_while_silent, start_from_checkpoints
 from lib.cluster.key_application import WITHOUT_QUORUM
+from lib.cluster.key_logins import assert_names_n3, remove_while_silent, start_from_checkpoints
 from lib.cluster.replicas import administer
 from lib.cluster.rig import ACCOUNTS, Cluster
 from lib.cluster.stored_keys import key, until_level

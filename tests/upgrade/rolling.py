@@ -17,15 +17,15 @@ from types import SimpleNamespace
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from lib.cluster.rig import ask, healthy_cluster, store  # isort: skip
-from dedup_tests import blobs_of
-from failover_tests import IN_WEST, WEST, fail_over, until_copied, until_unreachable
-from level_tests import OWN_LEVEL, lift_pin, pin, until_level, until_refused
 from lib import archive, runner
+from lib.cluster.commands import until_found, until_shown
+from lib.cluster.disks import blobs_of
+from lib.cluster.failover import IN_WEST, WEST, fail_over, until_copied, until_unreachable
+from lib.cluster.levels import OWN_LEVEL, lift_pin, pin, until_level, until_refused
 from lib.cluster.regions import SuperCluster
 from lib.cluster.replicas import configure, create_filled, lead_catalog_from, lead_from, messages_of, until_on, writing
 from lib.server import HANG_S, until
 from load import Load
-from status_tests import until_found, until_shown
 from versions_store import check_refusal
 
 ALARMS = ("differ", "not understood", "] invalid ", "is invalid", "invalid state", "malformed", "Invalid frame", "store is a copy", "store is older")

@@ -6,8 +6,7 @@ import json
 import re
 from pathlib import Path
 
-from stream_tests import is_answered, leader_of
-
+from lib.cluster.connections import is_answered, leader_of
 from lib.cluster.rig import Cluster
 from lib.server import until
 
