@@ -2,13 +2,12 @@
 
 import contextlib
 import json
-import socket
-import threading
 
 from lib.cluster.messages import add_leafnode_ports, leafnode
 from lib.cluster.replicas import configure, create_filled, lead_from, messages_of, until_on
 from lib.cluster.rig import Cluster, ask, hold_port, store
 from lib.cluster.streams import add_consumer
+from lib.line import Line
 from lib.server import Server, until
 from lib.wire import Wire
 from run import test
@@ -21,40 +20,15 @@ no_auth_user: a
 """
 
 
-class Relay:
-    """Carries one connection to a port. What comes back from there waits while `flows` is clear."""
-
-    def __init__(self, port):
-        self.listener, self.flows = socket.create_server(("127.0.0.1", 0)), threading.Event()
-        self.port = self.listener.getsockname()[1]
-        self.flows.set()
-        threading.Thread(target=self.serve, args=(port,), daemon=True).start()
-
-    def serve(self, port):
-        with contextlib.suppress(OSError), self.listener:
-            while True:
-                near, far = self.listener.accept()[0], socket.create_connection(("127.0.0.1", port))
-                threading.Thread(target=self.copy, args=(near, far, lambda: None), daemon=True).start()
-                self.copy(far, near, self.flows.wait)
-
-    @staticmethod
-    def copy(source, sink, wait):
-        with contextlib.suppress(OSError):
-            while data := source.recv(1 << 16):
-                wait()
-                sink.sendall(data)
-            sink.shutdown(socket.SHUT_RDWR)
-
-
 @contextlib.contextmanager
 def under_a_hub(context):
-    """The cluster, a client of the hub, and the relay between the hub and n2."""
+    """The cluster, a client of the hub, and the line between the hub and n2."""
     cluster = Cluster(context.binary, jetstream=True, conf=ACCOUNTS, domain="three")
-    with hold_port() as held:
+    with hold_port() as held, Line() as line:
         port = held.getsockname()[1]
-        relay = Relay(port)
+        near_end = line.to(port)
         for member in cluster:
-            url = f"nats://a:a@127.0.0.1:{relay.port if member.name == 'n2' else port}"
+            url = f"nats://a:a@127.0.0.1:{near_end if member.name == 'n2' else port}"
             member.routes = [other.route for other in cluster]
             member.more += f'leafnodes {{ remotes: [{{url: "{url}", account: A}}] }}\n'
         conf = "accounts { A { users: [{user: a, password: a}] } }\nno_auth_user: a\n"
@@ -63,7 +37,7 @@ def under_a_hub(context):
             cluster.until_healthy()
             until(lambda: hub.get("/leafz")["leafnodes"] == 3)
             with Wire(hub.port) as far:
-                yield cluster, far, relay
+                yield cluster, far, line
 
 
 def until_heard(listener, far, subject):
@@ -75,17 +49,17 @@ def until_heard(listener, far, subject):
 @test(only_ours=True)
 def a_publish_that_reaches_the_next_leader_late_is_stored_once(context):
     subjects = "$JS.three.API.$KV.B.key", "plain"
-    with under_a_hub(context) as (cluster, far, relay), cluster["n2"].wire() as near:
+    with under_a_hub(context) as (cluster, far, line), cluster["n2"].wire() as near:
         configure(near, "CREATE", "KV_B", 3, subjects=["$KV.B.>", "plain"])
         lead_from(near, "KV_B", "n1")
         near.sub("plain")
         until_heard(near, far, "before")
         store(far, "plain", "the hub knows the leader")
-        relay.flows.clear()
+        line.flows_back.clear()
         for subject in subjects:
             assert "seq" in json.loads(far.request(subject, subject).data)
         lead_from(near, "KV_B", "n2")
-        relay.flows.set()
+        line.flows_back.set()
         until_heard(near, far, "after")
         for subject in subjects:
             assert "seq" in json.loads(far.request(subject, "again").data)
@@ -96,7 +70,7 @@ def a_publish_that_reaches_the_next_leader_late_is_stored_once(context):
 @test(only_ours=True)
 def a_publish_that_reaches_the_next_leader_late_by_an_import_is_stored_once(context):
     with (
-        under_a_hub(context) as (cluster, far, relay),
+        under_a_hub(context) as (cluster, far, line),
         cluster["n2"].wire() as near,
         cluster["n2"].wire(**{"user": "b", "pass": "b"}) as owner,
     ):
@@ -104,10 +78,10 @@ def a_publish_that_reaches_the_next_leader_late_by_an_import_is_stored_once(cont
         lead_from(owner, "theirs", "n1")
         until_heard(near, far, "before")
         store(far, "theirs", "first")
-        relay.flows.clear()
+        line.flows_back.clear()
         assert "seq" in json.loads(far.request("theirs", "late").data)
         lead_from(owner, "theirs", "n2")
-        relay.flows.set()
+        line.flows_back.set()
         until_heard(near, far, "after")
         store(far, "theirs", "last")
         stored = messages_of(owner, "theirs")

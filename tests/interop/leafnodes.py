@@ -8,6 +8,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from lib import runner
 from lib.certs import Certs
 from lib.identity import Key, answer, body
+from lib.line import Line
 from lib.patient import nats
 from nats.errors import NoRespondersError
 from nats.js.api import ExternalStream, StreamSource
@@ -508,31 +509,6 @@ async def a_reload_of_the_leaf_changes_its_remotes(pair):
     await until(lambda: pair.hub.linked() == 1, "back")
 
 
-class Relay:
-    """Stands between a leaf and its hub and counts bytes; as an HTTP proxy if is_proxy."""
-
-    def __init__(self, port, is_proxy=False):
-        self.port, self.is_proxy, self.bytes, self.request = port, is_proxy, 0, b""
-
-    async def start(self):
-        self.server = await asyncio.start_server(self.serve, "127.0.0.1", 0)
-        return self.server.sockets[0].getsockname()[1]
-
-    async def copy(self, reader, writer):
-        with contextlib.closing(writer), contextlib.suppress(ConnectionError):
-            while data := await reader.read(1 << 16):
-                self.bytes += len(data)
-                writer.write(data)
-
-    async def serve(self, reader, writer):
-        if self.is_proxy:
-            self.request = await reader.readuntil(b"\r\n\r\n")
-            writer.write(b"HTTP/1.1 200 Connection established\r\n\r\n")
-        from_hub, to_hub = await asyncio.open_connection("127.0.0.1", self.port)
-        with contextlib.suppress(asyncio.CancelledError):
-            await asyncio.gather(self.copy(reader, to_hub), self.copy(from_hub, writer))
-
-
 def start_node(pair, name, block, conf=""):
     pair.more.append(Node(pair.binaries[name == "leaf"], name, block, conf, False).start())
     return pair.more[-1]
@@ -557,11 +533,11 @@ async def both_sides_agree_on_compression(pair):
     far = '{ mode: s2_auto, rtt_thresholds: ["0s", "0s", "1h"] }'
     for of_hub, of_leaf, agreed in (("s2_fast", "s2_best", ["s2_fast", "s2_best"]), ("s2_better", "accept", ["s2_better"] * 2), ("accept", far, ["s2_fast", "s2_better"]),
                                     ("accept", "accept", ["off"] * 2), ("s2_best", "off", ["off"] * 2), ("not_supported", "s2_fast", ["not supported"] * 2)):
-        relay = Relay(free_port())
-        hub = start_node(pair, "hub", f'listen: "127.0.0.1:{relay.port}", no_advertise: true, compression: {of_hub}')
-        leaf = start_node(pair, "leaf", f'remotes: [ {{ url: "nats://127.0.0.1:{await relay.start()}", ignore_discovered_servers: true, compression: {of_leaf} }} ]')
+        line, port = Line(), free_port()
+        hub = start_node(pair, "hub", f'listen: "127.0.0.1:{port}", no_advertise: true, compression: {of_hub}')
+        leaf = start_node(pair, "leaf", f'remotes: [ {{ url: "nats://127.0.0.1:{line.to(port)}", ignore_discovered_servers: true, compression: {of_leaf} }} ]')
         assert await exchange_text(pair, hub, leaf) == agreed, (of_hub, of_leaf)
-        assert (relay.bytes < len(TEXT)) == agreed[0].startswith("s2_"), (of_hub, of_leaf, relay.bytes)
+        assert (line.carried < len(TEXT)) == agreed[0].startswith("s2_"), (of_hub, of_leaf, line.carried)
 
 
 @test()
@@ -569,14 +545,14 @@ async def websockets_carry_leafnodes_through_an_http_proxy(pair):
     certs = Certs(pair.hub.dir + "/certs").make("server")
     for scheme, door, more, agreed in (("ws", "no_tls: true", "ws_compression: true, ws_no_masking: true", "off"),
                                        ("wss", f"tls {{ {certs.block()} }}", f'tls {{ ca_file: "{certs["ca.pem"]}" }}', "s2_fast")):
-        relay = Relay(free_port(), is_proxy=True)
-        hub = start_node(pair, "hub", 'listen: "127.0.0.1:-1", compression: s2_fast', f'websocket {{ listen: "127.0.0.1:{relay.port}", compression: true, {door} }}')
-        proxy = f'proxy {{ url: "http://127.0.0.1:{await relay.start()}", username: u, password: p }}'
-        leaf = start_node(pair, "leaf", f'remotes: [ {{ url: "{scheme}://127.0.0.1:{relay.port}", compression: s2_fast, {proxy}, {more} }} ]')
+        line, port = Line(is_proxy=True), free_port()
+        hub = start_node(pair, "hub", 'listen: "127.0.0.1:-1", compression: s2_fast', f'websocket {{ listen: "127.0.0.1:{port}", compression: true, {door} }}')
+        proxy = f'proxy {{ url: "http://127.0.0.1:{line.to(port)}", username: u, password: p }}'
+        leaf = start_node(pair, "leaf", f'remotes: [ {{ url: "{scheme}://127.0.0.1:{port}", compression: s2_fast, {proxy}, {more} }} ]')
         assert await exchange_text(pair, hub, leaf) == [agreed] * 2
         assert [node.page("/leafz")["leafs"][0].get("websocket") for node in (hub, leaf)] == [True] * 2
-        assert 0 < relay.bytes < len(TEXT)
-        assert relay.request.startswith(b"CONNECT 127.0.0.1:%d HTTP/1.1\r\n" % relay.port) and b"Proxy-Authorization: Basic dTpw\r\n" in relay.request
+        assert 0 < line.carried < len(TEXT)
+        assert line.requests[-1].startswith(b"CONNECT 127.0.0.1:%d HTTP/1.1\r\n" % port) and b"Proxy-Authorization: Basic dTpw\r\n" in line.requests[-1]
 
 
 @test()

@@ -31,12 +31,17 @@ class Direction:
 class Line:
     """Carries connections to ports. What comes back from them shares `bytes_per_s`, what goes to
     them `out_bytes_per_s`; 0 is no limit. Both directions take `delay_s`. While `lanes_flow` is
-    clear, only the control links of a cluster bring anything back."""
+    clear, only the control links of a cluster bring anything back; while `flows_back` is clear, nothing does.
 
-    def __init__(self, delay_s: float = 0) -> None:
+    With `is_proxy` it plays an HTTP proxy, and keeps the heads of the CONNECT requests in `requests`."""
+
+    def __init__(self, delay_s: float = 0, is_proxy: bool = False) -> None:
         self.delay_s, self.bytes_per_s, self.out_bytes_per_s = delay_s, 0, 0
-        self.lanes_flow = threading.Event()
+        self.lanes_flow, self.flows_back = threading.Event(), threading.Event()
         self.lanes_flow.set()
+        self.flows_back.set()
+        self.is_proxy = is_proxy
+        self.requests: list[bytes] = []
         self.out, self.back = Direction(), Direction()
         self.listeners: list[socket.socket] = []
 
@@ -50,6 +55,7 @@ class Line:
 
     def __exit__(self, *_: object) -> None:
         self.lanes_flow.set()
+        self.flows_back.set()
         for listener in self.listeners:
             listener.shutdown(socket.SHUT_RDWR)
 
@@ -70,7 +76,17 @@ class Line:
             while True:
                 self.join(listener.accept()[0], choose())
 
+    def answer_as_proxy(self, near: socket.socket) -> None:
+        head = b""
+        with contextlib.suppress(OSError):
+            while not head.endswith(b"\r\n\r\n") and (byte := near.recv(1)):
+                head += byte
+            self.requests.append(head)
+            near.sendall(b"HTTP/1.1 200 Connection established\r\n\r\n")
+
     def join(self, near: socket.socket, port: int) -> None:
+        if self.is_proxy:
+            self.answer_as_proxy(near)
         far, is_lane = socket.socket(), threading.Event()
         far.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4 * PIECE_BYTES)
         if far.connect_ex(("127.0.0.1", port)):
@@ -86,6 +102,7 @@ class Line:
         def come_back(data: bytes) -> None:
             if is_lane.is_set():
                 self.lanes_flow.wait()
+            self.flows_back.wait()
             self.back.take_turn(len(data), self.bytes_per_s)
 
         self.carry(near, far, go_out)
