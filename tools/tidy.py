@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Checks what a machine can check of the house rules: layers, sizes, banned calls, atomics, headers. Exit 1 with one line per finding."""
-import functools, os, re, sys
+import functools, glob, os, re, sys
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..")
 MAY_INCLUDE = {  # docs/internals/architecture.md has the same table with the reasons
@@ -209,6 +209,18 @@ def check(path, upward):
             report(path, number, "blanks at the end")
 
 
+def check_python(path: str) -> None:
+    """A test file is no library, and only a program says where its modules are."""
+    with open(os.path.join(ROOT, path), encoding="utf-8") as file:
+        text = file.read()
+    is_program = text.startswith("#!") or '__name__ == "__main__"' in text
+    for number, line in enumerate(text.split("\n"), 1):
+        if re.match(r"\s*(from [\w.]*_tests import |(from [\w.]+ )?import ([\w., ]+, )?[\w.]*_tests\b)", line):
+            report(path, number, "a test file is not imported: move the helper to tests/lib")
+        if not is_program and re.match(r"\s*sys\.path\b", line):
+            report(path, number, "only an entry point edits sys.path")
+
+
 def main():
     upward = read_upward()
     check_subfolders()
@@ -220,6 +232,10 @@ def main():
             for name in sorted(names):
                 if name.endswith((".c", ".h")):
                     check(os.path.relpath(os.path.join(folder, name), ROOT), upward)
+    for top in ("bench", "tests", "tools"):
+        for path in sorted(glob.glob(f"{top}/**/*.py", root_dir=ROOT, recursive=True)):
+            if "node_modules" not in path:
+                check_python(path)
     for (path, included), is_used in upward.items():
         if not is_used:
             report("tools/upward.txt", 1, f"{path} does not include {included} any more: take it off the list")

@@ -97,4 +97,5 @@ async def main():
     await asyncio.gather(adding, *workers, limit(nc), log_in_and_out(nc, other), use_cache(other), *map(take_turns, "abc"))
 
 
-asyncio.run(main())
+if __name__ == "__main__":
+    asyncio.run(main())
