@@ -66,7 +66,7 @@ own_wraps = {
   'large_expiry_test': ['-Wl,--wrap=stream_drop'],
   'large_stream_test': ['-Wl,--wrap=index_file_message,--wrap=mem_free'],
   'list_costs_test': [comparisons, '-Wl,--wrap=map_get,--wrap=map_put'],
-  'listing_test': ['-Wl,--wrap=journal_memory_room'],
+  'listed_keys_test': ['-Wl,--wrap=journal_memory_room'],
   'long_answers_test': ['-Wl,--wrap=subject_index_entry,--wrap=msg_scan_next_up,--wrap=slice_compare'],
   'long_lists_test': ['-Wl,--wrap=mem_free,--wrap=map_put'],
   'object_list_test': ['-Wl,--wrap=object_info_parse_brief,--wrap=base64_read_url',

@@ -57,7 +57,7 @@ world_tests += files(
   'consumer_model_test.c',
   'consumer_replay_test.c',
   'consumer_test.c',
-  'listing_test.c',
+  'listed_keys_test.c',
   'pull_test.c',
   'push_test.c',
   'unsent_test.c',
