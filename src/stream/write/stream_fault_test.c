@@ -32,10 +32,10 @@ static void a_config_that_was_refused_is_stored_when_the_disk_works(void **state
     world_refuse(stream, ERR_FULL);
     assert_non_null(strstr(world_api_text(), "10047"));
     assert_int_equal(stream->state.messages, 4);
-    script.health = ERR_FULL;
+    script.health = ERR_IO;
     pass_a_second(stream);
     assert_int_equal(stream->state.messages, 4);
-    script.health = OK;
+    script.health = ERR_FULL; /* A lower limit must pass while publishes are refused. */
     pass_a_second(stream);
     assert_int_equal(stream->state.messages, 2);
     size_t entries = script.entry_count;
