@@ -24,6 +24,7 @@ def a_shutdown_loses_no_job_that_runs_once(context):
         with Wire(server.port) as wire:
             wire.pub("$JS.API.CONSUMER.MSG.NEXT.Q.C", str(JOBS), wire.new_inbox())
             jobs = jobs_among([wire.take(lambda op: isinstance(op, Msg))])
+            wire.send = lambda _: None  # a late PONG would reset the closed socket, with the jobs in it
             server.process.terminate()
             jobs += jobs_among(wire.until_closed())
         assert server.process.wait(HANG_S) == 0

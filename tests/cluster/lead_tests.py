@@ -176,8 +176,6 @@ def a_publish_without_a_reply_waits_for_the_next_leader_beside_a_subscriber_of_e
         leader, follower = led_stream_and_follower(cluster)
         third = next(member for member in cluster if member not in (leader, follower))
         with follower.wire() as wire, follower.wire() as listener, leader.wire() as witness:
-            listener.sub(">")
-            listener.flush()
             witness.sub("gone")
             witness.flush()
 
@@ -189,6 +187,9 @@ def a_publish_without_a_reply_waits_for_the_next_leader_beside_a_subscriber_of_e
             third.signal(signal.SIGSTOP)  # no election ends meanwhile
             leader.kill()
             until(lambda: not has_witness(), "the loss of the link")
+            until(lambda: wire.request("gone", timeout=0.1), "no responders on the publisher's worker")
+            listener.sub(">")
+            listener.flush()
             wire.pub("S", "between")
             third.signal(signal.SIGCONT)
             assert listener.take(lambda op: getattr(op, "subject", "") == "S").data == b"between"

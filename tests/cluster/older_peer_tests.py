@@ -1,12 +1,13 @@
 """A server whose handshake lacks the newer fields gets nothing that it does not know, or is refused."""
 
+import contextlib
 import json
-import socket
 
 from lib.cluster.links import OlderLine, put_behind
 from lib.cluster.replicated import create, publish
 from lib.cluster.rig import ACCOUNTS, Cluster, hold_port
 from lib.server import until
+from lib.wire import Closed, Wire
 from run import test
 
 FIELDS_AFTER_0_3 = ("authors", "slow_receivers")
@@ -40,11 +41,11 @@ def a_server_before_release_0_3_is_told_what_to_install_first(context):
 
             def is_refused():
                 """The server gives a handshake only two seconds."""
-                with socket.create_connection(("127.0.0.1", near.cluster_port)) as peer, peer.makefile("rwb") as lines:
-                    hello = json.loads(lines.readline().removeprefix(b"INFO ")) | {"server_id": "OLD", "server_name": "old"}
-                    lines.write(b"CONNECT %s\r\n" % json.dumps({name: hello[name] for name in hello.keys() - FIELDS_AFTER_0_2}).encode())
-                    lines.flush()
-                    return advice in lines.readline().decode()
+                with contextlib.suppress(Closed, ConnectionError), Wire(near.cluster_port, connect=None) as peer:
+                    hello = peer.info | {"server_id": "OLD", "server_name": "old"}
+                    peer.send(f"CONNECT {json.dumps({name: hello[name] for name in hello.keys() - FIELDS_AFTER_0_2})}\r\n")
+                    return advice in peer.line()
+                return False
 
             until(is_refused, near.log_text)
             near.until_logged(advice)

@@ -205,7 +205,8 @@ def initial_values_have_every_key_that_is_overwritten_before_its_turn(context):
             for name, wire in wires.items():
                 request = {"stream_name": "KV_B", "config": config | {"deliver_subject": name, "filter_subject": "$KV.B.>"}}
                 assert call(wire, f"CONSUMER.CREATE.KV_B.{name}.$KV.B.>", request)["num_pending"] == len(old)
-            publish_many(wires["n1"], [("$KV.B.added", b"new")] + [(key, b"new") for key in list(old)[::2]])
+            publish(wires["n1"], "$KV.B.added", b"new")  # an election could reorder it within a batch
+            publish_many(wires["n1"], [(key, b"new") for key in list(old)[::2]])
             for name, wire in wires.items():
                 sid = wire.sub(name)
                 listed = [wire.take(lambda op, sid=sid: getattr(op, "sid", "") == sid and op.data) for _ in old]

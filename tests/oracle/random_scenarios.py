@@ -149,7 +149,9 @@ class Random:
         body = {"batch": batch, "no_wait": True, **some(self.rng, [("max_bytes", [5000]), ("group", ["A", "B"]), ("x", [1]), ("min_pending", [3])], 0, 1)}
         reply = main.new_inbox()
         main.pub(subject, json.dumps(body), reply)
-        main.api(f"STREAM.INFO.{stream}")  # waits for the sync that a delivery with max_deliver needs
+        # A delivery with max_deliver needs a sync. The first request may come before its entry, and the second waits for it.
+        for _ in range(2):
+            main.api(f"STREAM.INFO.{stream}")
         self.trial.note("pull", subject, body)
         while True:
             msg = main.take(lambda op: isinstance(op, Msg) and op.sid == main.inbox_sid, 0.08)

@@ -8,10 +8,14 @@ from lib.server import until
 
 def remove_while_silent(cluster):
     """n3 knows the key "old", and not the key "new"."""
-    n1, n3 = cluster["n1"], cluster["n3"]
+    n1, n2, n3 = cluster
     assert_logins([n3], [key(n1, "create old --sub a")], [])
     n3.kill()
-    until(lambda: [each["state"] for each in n1.get("/clusterz")["cluster"]["servers"] if each["name"] == "n3"] == ["offline"])
+
+    def states_by(member):
+        return [each["state"] for each in member.get("/clusterz")["cluster"]["servers"] if each["name"] == "n3"]
+
+    until(lambda: states_by(n1) == states_by(n2) == ["offline"], "n3 is offline for either meta leader")
     with n1.wire(**SYSTEM) as system:
         ask(system, "SERVER.REMOVE", {"peer": "n3"}, lambda answer: answer.get("error", {}).get("err_code") == 10044)
     key(n1, "create new --sub a")
