@@ -95,6 +95,8 @@ static void write_json_runs(Buf *out, const StoreCheck *check, const Names *name
             (unsigned long long)file->generation, file->damage, (unsigned long long)file->offset);
         json_write_string(out, buf_slice(&name));
         json_add_bool(out, "rebuildable", file->is_rebuildable);
+        if (file->has_markers)
+            json_add_bool(out, "markers", true);
         buf_append_char(out, '}');
         buf_done(&name);
         is_first = false;
@@ -168,9 +170,13 @@ static void write_text_damages(Buf *out, const StoreCheck *check, const Names *n
         buf_printf(out, "damaged: idx/%llu.%llu.run: %s (", (unsigned long long)file->group,
                    (unsigned long long)file->generation, file->damage);
         write_group(out, names, file->group);
-        buf_append(out, file->is_rebuildable
-                            ? LIT("): a start rebuilds it without loss\n")
-                            : LIT("): its positions are lost, so messages may be too\n"));
+        if (!file->is_rebuildable)
+            buf_append_lit(out, "): its positions are lost, so messages may be too\n");
+        else if (file->has_markers)
+            buf_append_lit(out,
+                           "): a start rebuilds it, but may lose its markers of expired keys\n");
+        else
+            buf_append_lit(out, "): a start rebuilds it without loss\n");
     }
     for (size_t i = 0; i < check->damages.len; i++) {
         const StoreDamage *damage = &check->damages.at[i];

@@ -25,7 +25,7 @@ typedef struct Needs {
     Map64 last;    /* of one stream: segment -> its last position there */
     Map64 reached; /* segment -> a position up to which its blocks are known to reach */
     VEC(Lack) lacks;
-    VEC(StoreIndexFile) lost_index_files;
+    VEC(StoreIndexFile) lost_index_files, files_with_markers;
     Map64 gone;    /* streams that may have left this server since the checkpoint */
     Map64 deleted; /* those of them that certainly have */
     bool may_all_be_gone;
@@ -83,9 +83,11 @@ static void on_state(void *cookie, uint32_t group, uint64_t index, Slice state) 
     }
     if (positions.lost.len) { /* their positions files may tell which segments they need */
         positions.folder.store_dir = needs->scan.dir;
-        positions.lost.len = 0;
         (void)stream_saved_positions(state, &positions);
     }
+    for (size_t i = 0; i < positions.with_markers.len; i++)
+        vec_push(&needs->files_with_markers,
+                 ((StoreIndexFile){.group = group, .generation = positions.with_markers.at[i]}));
     note_lacks(needs, group);
 }
 
@@ -239,7 +241,17 @@ static void ignore_position(void *cookie, uint64_t seq, LogPosition place) {
     (void)place;
 }
 
-static void find_rebuildable(const char *store_dir, StoreCheck *check) {
+static bool has_markers(const Needs *needs, const StoreIndexFile *file) {
+    for (size_t i = 0; i < needs->files_with_markers.len; i++) {
+        const StoreIndexFile *other = &needs->files_with_markers.at[i];
+        if (other->group == file->group && other->generation == file->generation)
+            return true;
+    }
+    return false;
+}
+
+static void find_rebuildable(const Needs *needs, StoreCheck *check) {
+    const char *store_dir = needs->scan.dir;
     CLEANUP(path_free) char *dir = path_join(store_dir, "idx");
     for (size_t i = 0; i < check->runs.len; i++) {
         StoreIndexFile *file = &check->runs.at[i];
@@ -247,6 +259,7 @@ static void find_rebuildable(const char *store_dir, StoreCheck *check) {
         const IndexLayout layout = {.files = {{file->generation}, 1}};
         file->is_rebuildable =
             file->damage && index_stack_read_places(folder, &layout, 0, ignore_position, NULL) == 0;
+        file->has_markers = file->damage && has_markers(needs, file);
     }
 }
 
@@ -257,6 +270,7 @@ static void needs_done(Needs *needs) {
     map64_done(&needs->deleted);
     vec_done(&needs->lacks);
     vec_done(&needs->lost_index_files);
+    vec_done(&needs->files_with_markers);
 }
 
 Status store_needs_check(const char *dir, Slice key, const Cipher *cipher,
@@ -272,7 +286,7 @@ Status store_needs_check(const char *dir, Slice key, const Cipher *cipher,
         if (status == OK)
             status = look(&needs, check);
         if (status == OK)
-            find_rebuildable(needs.scan.dir, check);
+            find_rebuildable(&needs, check);
         needs_done(&needs);
     }
     return status;

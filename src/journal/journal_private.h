@@ -193,6 +193,7 @@ struct JournalStore {
     /* For offline.h. The maps are sets of group ids, and change only in recovery. */
     AtomicCount catalog_loss;
     Map64 unknown_groups, open_ends;
+    Map64 lost_markers;     /* with their number as the value */
     Map64 unknown_replicas; /* those of the unknown groups that have replicated entries */
     int64_t recovered_ns;
     LogPosition recovered_floor;

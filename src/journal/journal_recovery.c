@@ -449,6 +449,10 @@ void journal_note_index_file_lost(Journal *journal, JournalGroup *group) {
     journal->store->is_index_file_lost = true;
 }
 
+static bool has_lost_positions(const Journal *journal, const JournalGroup *group) {
+    return group->is_index_file_lost && !journal_lost_markers(journal, group);
+}
+
 LogLookup *journal_begin_rebuild(Journal *journal, JournalGroup *group) {
     JournalStore *store = journal->store;
     group->is_rebuilding = group->was_rebuilt = true;
@@ -461,7 +465,8 @@ LogLookup *journal_begin_rebuild(Journal *journal, JournalGroup *group) {
 /* Files of the next generations may belong to a checkpoint that the operator is to put back. */
 bool journal_begin_index_file(Journal *journal, JournalGroup *group) {
     const JournalStore *store = journal->store;
-    if (store->lacks_checkpoint || group->is_index_file_lost || group->offline || group->needs_log)
+    if (store->lacks_checkpoint || has_lost_positions(journal, group) || group->offline ||
+        group->needs_log)
         return false;
     if (!group->rebuilt_from)
         group->rebuilt_from = group->rebuilt_end = store->loaded_generation + 1;
@@ -661,10 +666,11 @@ static bool settle_losses(Replay *replay, Journal *journal) {
         if (is_stream && replay->has_damage && group->damages_seen != replay->damages)
             map64_put(&replay->store->open_ends, group->id, replay->store);
         report_end_lost(replay, group);
-        if (group->is_index_file_lost || (is_stream && replay->store->lacks_checkpoint))
+        if (has_lost_positions(journal, group) || (is_stream && replay->store->lacks_checkpoint))
             journal_take_offline(journal, group);
         if (group->replica && group->ops->appended &&
-            (group->replica->first_lost || group->offline || group->has_guessed))
+            (group->replica->first_lost || group->offline || group->has_guessed ||
+             group->is_index_file_lost))
             group->damaged_upto = group->index_last;
         is_any |= group->damaged_upto != 0;
     }

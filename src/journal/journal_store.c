@@ -130,6 +130,7 @@ void journal_store_close(JournalStore *store) {
     map64_done(&store->unknown_groups);
     map64_done(&store->unknown_replicas);
     map64_done(&store->open_ends);
+    map64_done(&store->lost_markers);
     witness_free(store->witness);
     log_close(store->log);
     mem_free(store->journals);

@@ -66,6 +66,15 @@ int64_t journal_open_end_ns(const Journal *journal, const JournalGroup *group) {
     return map64_get(&journal->store->open_ends, group->id) ? journal->store->recovered_ns : 0;
 }
 
+void journal_note_markers_lost(Journal *journal, JournalGroup *group, uint64_t count) {
+    journal_note_index_file_lost(journal, group);
+    map64_put(&journal->store->lost_markers, group->id, (void *)(uintptr_t)count);
+}
+
+uint64_t journal_lost_markers(const Journal *journal, const JournalGroup *group) {
+    return (uintptr_t)map64_get(&journal->store->lost_markers, group->id);
+}
+
 /* ---- the catalog ---- */
 
 CatalogLoss journal_catalog_loss(const Journal *journal) {

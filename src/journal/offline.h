@@ -25,6 +25,12 @@ const Map64 *journal_offline_groups(const Journal *journal);
  * lost without a trace. Otherwise 0. */
 int64_t journal_open_end_ns(const Journal *journal, const JournalGroup *group);
 
+/* As journal_note_index_file_lost, if the group lacks only so many markers of expired messages. It
+ * stays online, and its replay follows the outcome notes, since a write may have expected one. */
+void journal_note_markers_lost(Journal *journal, JournalGroup *group, uint64_t count);
+/* That count, of this start; or 0. */
+uint64_t journal_lost_markers(const Journal *journal, const JournalGroup *group);
+
 /* ---- the catalog ----
  * A store that has lost a part of its only catalog cannot tell whose records it holds. It makes no
  * checkpoint and keeps all segments until the loss is accepted. */

@@ -1,6 +1,11 @@
 """A member of a cluster loses an index file and its positions file, its checkpoints, or the creation of a stream."""
 
-from lib.cluster.replicated import call, contents, create, outrun_logs, publish_many, store_of, three
+import json
+import re
+import subprocess
+
+from lib.cluster.levels import OWN_LEVEL, until_level
+from lib.cluster.replicated import call, contents, create, outrun_logs, publish, publish_many, store_all, store_of, three
 from lib.cluster.rig import healthy_cluster
 from lib.server import until
 from run import test
@@ -106,6 +111,42 @@ def scaling_such_a_stream_up_waits_until_the_loss_is_accepted(context):
             assert 300 <= len(left) < 1300 and all(contents(member, "S")[1] == left for member in cluster)
             restart(cluster, owner)
             assert contents(owner, "S")[1] == left and WARNING not in str(owner.health())
+
+
+@test(only_ours=True)
+def a_stream_with_one_replica_loses_only_markers_with_its_index_files(context):
+    def check_store(*options):
+        words = [context.binary, "check-store", *options, f"{owner.dir}/store"]
+        return subprocess.run(words, capture_output=True, text=True, check=False).stdout
+
+    keys = 400  # checkpoints hold 16 of their markers
+    bucket = {"max_msgs_per_subject": 1, "allow_msg_ttl": True, "allow_rollup_hdrs": True, "subject_delete_marker_ttl": 10**13}
+    with three(context) as cluster:
+        until_level(cluster, OWN_LEVEL)
+        create(cluster, "PAD", max_msgs=1)
+        owner = create_single(cluster, 3)
+        with owner.wire() as wire:
+            call(wire, "STREAM.UPDATE.S", CONFIG | bucket | {"num_replicas": 1})
+            store_all(wire, [(f"S.{key}", b"old", {"Nats-TTL": "1s"}) for key in range(keys)])
+            until(lambda: call(wire, "STREAM.INFO.S")["state"]["last_seq"] == 2 * keys, "the markers")
+        outrun_logs(cluster)
+        owner.until_at_rest()
+        with owner.wire() as wire:
+            marker = call(wire, "STREAM.MSG.GET.S", {"last_by_subj": "S.100"})["message"]["seq"]
+            publish(wire, "S.100", b"created", Expected_Last_Subject_Sequence=str(marker))
+        owner.kill()
+        for path in store_of(owner).glob("idx/*.run"):
+            path.unlink()
+        assert "may lose its markers" in check_store()
+        assert any(file.get("markers") and file["rebuildable"] for file in json.loads(check_store("--json"))["bad_runs"])
+
+        for start in range(2):
+            restart(cluster, owner)
+            assert start or re.search(r"markers of expired messages are lost.* stream=S markers=\d+", owner.log_text())
+            state, messages = contents(owner, "S")
+            assert state["last_seq"] == 2 * keys + 1 and messages[-1][1] == b"created", state
+            assert 16 < len(messages) < keys
+        assert "stream is offline" not in owner.log_text()
 
 
 @test(only_ours=True)

@@ -16,6 +16,7 @@
 #include "io/clock.h"
 #include "jetstream/api/api.h"
 #include "jetstream/extension/lease.h"
+#include "journal/offline.h"
 #include "journal/progress.h"
 #include "journal/raft/replica.h"
 #include "journal/retire.h"
@@ -119,6 +120,16 @@ static void check_replicas(Worker **all) {
 }
 
 static void log_lost_index_file(const Stream *stream) {
+    const uint64_t markers = journal_lost_markers(stream->js->journal, &stream->group);
+
+    if (markers) {
+        LOG_ERR("markers of expired messages are lost with an index file",
+                "account=%.*s stream=%.*s markers=%llu next=\"check the disk; other replicas "
+                "repair the stream; without any, watchers miss these expiries\"",
+                SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
+                (unsigned long long)markers);
+        return;
+    }
     LOG_ERR("messages are missing: an index file and its positions file are lost",
             "account=%.*s stream=%.*s messages_left=%llu next=\"other replicas repair the stream; "
             "without any, put the file back and restart, or restore a backup\"",

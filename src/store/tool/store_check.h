@@ -15,6 +15,7 @@ typedef struct StoreIndexFile {
     const char *damage;  /* what is damaged; NULL: it is whole */
     uint64_t offset;     /* of the first damage */
     bool is_rebuildable; /* set by store_needs_check: all its positions can still be read */
+    bool has_markers;    /* set by store_needs_check: it has the only copy of some expiry markers */
 } StoreIndexFile;
 
 typedef enum StoreStart { START_NOT_TRIED, START_IN_USE, START_WORKS, START_FAILS } StoreStart;

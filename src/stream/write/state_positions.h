@@ -9,7 +9,8 @@ typedef struct StatePositions {
     IndexFolder folder;
     void (*each)(void *cookie, LogPosition place);
     void *cookie;
-    IndexFileList lost; /* out: index files of which some positions cannot be read */
+    IndexFileList lost;         /* out: index files of which some positions cannot be read */
+    IndexFileList with_markers; /* out: those that hold derived markers */
 } StatePositions;
 
 /* The part that stream_state_save writes. Blocking: reads the index files. */

@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/sort.h"
+#include "journal/offline.h"
 #include "stream/index/msg_base.h"
 #include "stream/index/packed.h"
 #include "stream/write/expiry/marker_store.h"
@@ -366,7 +367,8 @@ typedef struct Rebuild {
     LogPosition moved_place;
     IndexRebuild index;
     HeapPart in_heap;
-    uint64_t lost_markers; /* derived ones, whose subjects only the index files had */
+    IndexFile *intact;     /* the file that is being read, if derived markers can be had from it */
+    uint64_t lost_markers; /* derived ones, whose subjects only a damaged file had */
 } Rebuild;
 
 static bool is_removed(Rebuild *rebuild, uint64_t seq) {
@@ -385,14 +387,20 @@ static LogPosition place_of_moved(Rebuild *rebuild, uint64_t seq, LogPosition pl
     return rebuild->moved_seq == seq ? rebuild->moved_place : place;
 }
 
-static bool rebuild_in_heap(Rebuild *rebuild, uint64_t seq) {
+/* Whether the checkpoint holds the bytes of this marker. They are in rebuild->in_heap then. */
+static bool is_in_heap(Rebuild *rebuild, uint64_t seq) {
     HeapPart *part = &rebuild->in_heap;
     while (rebuild->heap_left && part->seq < seq) {
         rebuild->heap_left--;
         if (!next_heap(&rebuild->heap, part))
             return false;
     }
-    if (part->seq != seq || !part->subject.len || part->subject.len > UINT16_MAX ||
+    return part->seq == seq;
+}
+
+static bool rebuild_in_heap(Rebuild *rebuild, uint64_t seq) {
+    const HeapPart *part = &rebuild->in_heap;
+    if (!is_in_heap(rebuild, seq) || !part->subject.len || part->subject.len > UINT16_MAX ||
         part->headers.len + part->payload.len > MSG_LEN_MASK)
         return false;
     stream_load_in_heap(rebuild->stream, seq, part->time_ns, part->subject, part->headers,
@@ -407,7 +415,8 @@ static void rebuild_one(void *cookie, uint64_t seq, LogPosition place) {
         seq <= msg_index_prev(stream->index, UINT64_MAX))
         return;
     if (!place && marker_run_of(stream, seq))
-        rebuild->lost_markers++;
+        rebuild->lost_markers +=
+            !rebuild->intact || !index_rebuild_add_marker(&rebuild->index, rebuild->intact, seq);
     else if (place || !rebuild_in_heap(rebuild, seq))
         index_rebuild_add(&rebuild->index, seq, place_of_moved(rebuild, seq, place));
 }
@@ -423,6 +432,31 @@ static Rebuild begin_rebuild(Stream *stream, const BasePart *part) {
     return rebuild;
 }
 
+/* Such a failure says nothing against the file. */
+static bool is_no_damage(Status status) {
+    return status == ERR_VERSION || status == ERR_MEMORY || status == ERR_DENIED ||
+           status == ERR_FULL;
+}
+
+/* Returns how many positions are lost; UINT64_MAX: that is not known. */
+static uint64_t rebuild_level(Rebuild *rebuild, const IndexLayout *layout, size_t level) {
+    Journal *journal = rebuild->stream->js->journal;
+    const IndexFolder folder = journal_index_folder(journal, rebuild->stream->group.id);
+
+    if (marker_runs_end(rebuild->stream)) {
+        IndexCheck whole = {UINT64_MAX};
+        const Status status = index_folder_open(folder, layout->files.at[level],
+                                                journal_cipher(journal), &whole, &rebuild->intact);
+        if (is_no_damage(status))
+            rebuild->index.status = status;
+    }
+    const uint64_t lost = index_stack_read_places(folder, layout, level, rebuild_one, rebuild);
+    if (rebuild->intact)
+        index_file_unref(rebuild->intact);
+    rebuild->intact = NULL;
+    return lost;
+}
+
 static Status rebuild_without(Stream *stream, const IndexLayout *layout, uint64_t failed,
                               Status why, const BasePart *part, Slice *from) {
     const IndexFolder folder = journal_index_folder(stream->js->journal, stream->group.id);
@@ -431,13 +465,12 @@ static Status rebuild_without(Stream *stream, const IndexLayout *layout, uint64_
 
     rebuild.index = index_rebuild_begin(stream, &layout->files);
     for (size_t l = 0; l < layout->files.len; l++)
-        if (__builtin_add_overflow(
-                lost, index_stack_read_places(folder, layout, l, rebuild_one, &rebuild), &lost))
+        if (__builtin_add_overflow(lost, rebuild_level(&rebuild, layout, l), &lost))
             lost = UINT64_MAX;
-    if (__builtin_add_overflow(lost, rebuild.lost_markers, &lost))
-        lost = UINT64_MAX;
     if (lost)
         journal_note_index_file_lost(stream->js->journal, &stream->group);
+    else if (rebuild.lost_markers)
+        journal_note_markers_lost(stream->js->journal, &stream->group, rebuild.lost_markers);
     char *path = index_folder_path(folder, failed);
     LOG_ERR(why == ERR_NOT_FOUND ? "index file is missing: the log is read instead"
                                  : "index file is corrupt: the log is read instead",
@@ -449,7 +482,7 @@ static Status rebuild_without(Stream *stream, const IndexLayout *layout, uint64_
     Status status = index_rebuild_end(&rebuild.index);
     if (status == OK)
         status = stream_load_messages(stream, from);
-    if (lost) { /* the first message may be among them */
+    if (lost || rebuild.lost_markers) { /* the first message may be among them */
         uint64_t first = msg_index_next(stream->index, 0);
         stream->state.first_seq = first ? first : stream->state.last_seq + 1;
     }
@@ -474,8 +507,7 @@ Status stream_load_base(Stream *stream, bool has_moved, Slice layout_bytes, Slic
                          journal_cipher(journal), journal_index_check(journal), &failed, &stack);
     if (status == OK)
         status = stand_on(stream, stack, &part, from);
-    else if (status != ERR_VERSION && status != ERR_MEMORY && status != ERR_DENIED &&
-             status != ERR_FULL)
+    else if (!is_no_damage(status))
         status = rebuild_without(stream, &layout, failed, status, &part, from);
     index_layout_done(&layout);
     return status;
@@ -486,13 +518,18 @@ Status stream_load_base(Stream *stream, bool has_moved, Slice layout_bytes, Slic
 typedef struct BaseVisit {
     Rebuild rebuild;
     const StatePositions *positions;
+    bool has_derived; /* in the file that is being read */
 } BaseVisit;
 
 static void visit_one(void *cookie, uint64_t seq, LogPosition place) {
     BaseVisit *visit = cookie;
-    if (place && !is_removed(&visit->rebuild, seq))
+    if (is_removed(&visit->rebuild, seq))
+        return;
+    if (place)
         visit->positions->each(visit->positions->cookie,
                                place_of_moved(&visit->rebuild, seq, place));
+    else if (!is_in_heap(&visit->rebuild, seq))
+        visit->has_derived = true;
 }
 
 bool stream_base_positions(Slice *from, bool has_moved, Slice layout_bytes,
@@ -508,9 +545,14 @@ bool stream_base_positions(Slice *from, bool has_moved, Slice layout_bytes,
         !index_layout_parse(layout_bytes, generation, &layout))
         return false;
     BaseVisit visit = {begin_rebuild(NULL, &part), positions};
-    for (size_t l = 0; l < layout.files.len; l++)
+    positions->lost.len = positions->with_markers.len = 0;
+    for (size_t l = 0; l < layout.files.len; l++) {
+        visit.has_derived = false;
         if (index_stack_read_places(positions->folder, &layout, l, visit_one, &visit))
             positions->lost.at[positions->lost.len++] = layout.files.at[l];
+        if (visit.has_derived)
+            positions->with_markers.at[positions->with_markers.len++] = layout.files.at[l];
+    }
     index_layout_done(&layout);
     return true;
 }

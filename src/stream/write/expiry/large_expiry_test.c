@@ -8,10 +8,16 @@
 
 #include <cmocka.h>
 
-#include "rig/world.h"
+#include "rig/world_stream.h"
 #include "rig/wrap.h"
 #include "sim/disk_sim.h"
+#include "store/format/path.h"
+#include "stream/index/msg_base.h"
+#include "stream/index/packed.h"
+#include "stream/lifecycle/stream_save.h"
+#include "stream/message/derived_markers.h"
 #include "stream/write/stream_build_private.h"
+#include "stream/write/stream_job.h"
 
 #define API "$JS.API."
 
@@ -317,6 +323,44 @@ static void old_values_are_removed_within_the_memory(void **state) {
         check_removal_of_old_values(how);
 }
 
+static void ignore_position(void *cookie, LogPosition place) {
+}
+
+/* The state has the new config, and the entry that brought it is applied again. */
+static uint64_t count_after_resumed_trim(Slice sections) {
+    Buf saved = {0};
+
+    script_begin();
+    Stream *stream = world_stream(config(2, 0, 0));
+    for (unsigned i = 0; i < 2; i++)
+        expect(world_request(stream, "$KV.b.1", NULL, "v"), "\"seq\":");
+    ((StreamConfig *)stream->config)->max_msgs_per_subject = 1;
+    stream_save(&stream->group, &saved);
+    Slice rest = buf_slice(&saved), consumers;
+    assert_true(stream_state_positions(&rest, &(StatePositions){.each = ignore_position}) &&
+                packed_read_slice(&rest, &consumers));
+    saved.len -= rest.len;
+    buf_append(&saved, sections);
+
+    Stream *copy = stream_new(script.js, stream->account, 7, world_config(config(2, 0, 0)), 1);
+    assert_int_equal(stream_load(&copy->group, buf_slice(&saved)), OK);
+    stream_start(copy);
+    stream_job_add_trim(copy, copy->config, world.wall_ns);
+    assert_true(stream_jobs_step(copy));
+    const uint64_t count = copy->state.messages;
+    stream_free(copy);
+    stream_free(stream);
+    buf_done(&saved);
+    script_end();
+    return count;
+}
+
+/* Stores have these bytes: one section, its tag 27, its length, and version 1. */
+static void the_stored_section_of_a_lower_history_resumes_the_trim(void **state) {
+    assert_int_equal(count_after_resumed_trim(LIT("\x00")), 2);
+    assert_int_equal(count_after_resumed_trim(LIT("\x01\x1b\x01\x01")), 1);
+}
+
 /* ---- reads and writes meanwhile ---- */
 
 enum { FEW_KEYS = 3000, SMALL_CHECKPOINT_BYTES = 128 * 1024 }; /* an entry takes two keys then */
@@ -426,6 +470,137 @@ static void an_index_file_copies_only_the_ttls_of_its_new_messages(void **state)
     world_done();
 }
 
+/* ---- a lost index file ---- */
+
+enum { OLD_KEYS = 8192, ALL_KEYS = OLD_KEYS + 1024, VALUE_BYTES = 100000 };
+enum { OLD_KEY = OLD_KEYS / 2, NEW_KEY = OLD_KEYS + 512 }; /* their markers are derived */
+
+static uint64_t marker_of[ALL_KEYS + 1];
+
+static void expire_keys(unsigned first, unsigned last) {
+    for (unsigned key = first; key <= last; key++)
+        (void)world_ask_with(text("$KV.b.%u", key), "NATS/1.0\r\nNats-TTL: 100s\r\n\r\n", "v");
+    const uint64_t last_seq = bucket()->state.last_seq + last - first + 1;
+    let_pass(100);
+    STEP_UNTIL(bucket()->state.last_seq == last_seq);
+    for (unsigned key = first; key <= last; key++)
+        marker_of[key] = last_of(key);
+    bucket()->group.wants_index_file = true;
+    make_checkpoint();
+}
+
+/* Which of the stream's index files has the key's marker. */
+static size_t level_of(unsigned key) {
+    const IndexStack *stack = bucket()->index->base->stack;
+    size_t page;
+
+    assert_true(index_stack_find_page(stack, marker_of[key] / MSG_PAGE_SLOTS, &page));
+    return (size_t)(index_stack_level_of_page(stack, page) - stack->levels);
+}
+
+static char *path_of(size_t level) {
+    Stream *stream = bucket();
+    return index_folder_path(journal_index_folder(stream->js->journal, stream->group.id),
+                             stream->index->base->stack->layout.files.at[level]);
+}
+
+/* Both checkpoints need two files with derived markers, and the log has lost its beginning. */
+static void fill_two_files_with_markers(void) {
+    begin(0, UINT64_C(1) << 20);
+    world_succeed(API "STREAM.CREATE.KV_b", config(1, 0, 600));
+    char *value = memset(arena_alloc(world.arena, VALUE_BYTES + 1), 'v', VALUE_BYTES);
+    value[VALUE_BYTES] = 0;
+    for (unsigned i = 0; i < 10; i++)
+        expect(world_ask("$KV.b.0", value), "\"seq\":");
+    expect(world_ask("$KV.b.0", "lives"), "\"seq\":");
+    expire_keys(1, OLD_KEYS);
+    expire_keys(OLD_KEYS + 1, ALL_KEYS);
+    for (unsigned i = 0; i < 2; i++) {
+        expect(world_ask("$KV.b.0", "lives"), "\"seq\":");
+        make_checkpoint();
+    }
+    STEP_UNTIL(!log_is_complete(journal_log(world.all[0]->journal)));
+    assert_true(level_of(OLD_KEY) < level_of(NEW_KEY));
+}
+
+/* Returns the number of markers that only this file had, and takes them out of marker_of. */
+static uint64_t lose_power_and_index_file(size_t level) {
+    Stream *stream = bucket();
+    const IndexStack *stack = stream->index->base->stack;
+    CLEANUP(path_free) char *path = path_of(level);
+    uint64_t lost = 0;
+
+    for (unsigned key = 1; key <= ALL_KEYS; key++) {
+        const uint64_t seq = marker_of[key];
+        if (seq >= index_stack_end(stack, level) && seq < index_stack_end(stack, level + 1) &&
+            marker_run_of(stream, seq)) {
+            lost += last_of(key) == seq;
+            marker_of[key] = 0;
+        }
+    }
+    assert_in_range(lost, 1, ALL_KEYS / 10 * 9);
+    lose_power();
+    assert_int_equal(disk_remove(path), OK);
+    return lost;
+}
+
+static void expect_markers_but_for(unsigned created_key) {
+    for (unsigned key = 1; key <= ALL_KEYS; key++)
+        if (key != created_key)
+            assert_int_equal(last_of(key), marker_of[key]);
+    expect(get(0), "lives");
+}
+
+static void check_lost_file(unsigned key, unsigned other_key) {
+    fill_two_files_with_markers();
+    expect(put_if(key, marker_of[key]), "\"seq\":");
+    const StreamState before = bucket()->state;
+    const uint64_t lost = lose_power_and_index_file(level_of(key));
+    assert_int_equal(marker_of[key], 0);
+
+    for (unsigned start = 0; start < 2; start++) {
+        world_open();
+        assert_int_equal(bucket()->group.offline, OFFLINE_NONE);
+        assert_int_equal(bucket()->state.last_seq, before.last_seq);
+        assert_int_equal(bucket()->state.messages, before.messages - lost);
+        assert_int_equal(bucket()->state.damaged, 0);
+        expect(get(key), "new");
+        expect_markers_but_for(key);
+        expect(get(other_key), "Nats-Marker-Reason: MaxAge");
+        make_checkpoint();
+        lose_power();
+    }
+    world_open();
+    expect(put_if(key + 1, 0), "\"seq\":");
+    let_pass(600);
+    STEP_UNTIL(bucket()->state.messages == 3);
+    assert_int_equal(bucket()->parts->expiry.ttl_live, 0);
+    world_done();
+}
+
+/* The last write expects the sequence of a marker that is then lost. */
+static void a_lost_index_file_costs_only_its_markers(void **state) {
+    check_lost_file(OLD_KEY, NEW_KEY);
+    check_lost_file(NEW_KEY, OLD_KEY);
+}
+
+static void a_full_volume_keeps_the_intact_files_with_markers(void **state) {
+    uint64_t bytes;
+
+    fill_two_files_with_markers();
+    CLEANUP(path_free) char *intact = path_of(level_of(OLD_KEY));
+    (void)lose_power_and_index_file(level_of(NEW_KEY));
+    assert_non_null(disk_sim_bytes(intact, &bytes));
+    disk_sim_set_capacity(disk_sim_used() + bytes);
+    world_open_still();
+    assert_non_null(disk_sim_bytes(intact, &bytes));
+    lose_power();
+    disk_sim_set_capacity(0);
+    world_open();
+    expect_markers_but_for(0);
+    world_done();
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(keys_expire_in_bounded_entries_after_an_outage),
@@ -435,8 +610,11 @@ int main(void) {
         cmocka_unit_test(a_checkpoint_is_made_within_one_entry_for_all_keys),
         cmocka_unit_test(a_start_keeps_few_of_the_markers_of_a_checkpoint),
         cmocka_unit_test(old_values_are_removed_within_the_memory),
+        cmocka_unit_test(the_stored_section_of_a_lower_history_resumes_the_trim),
         cmocka_unit_test(nobody_sees_a_key_whose_marker_waits),
         cmocka_unit_test(an_index_file_copies_only_the_ttls_of_its_new_messages),
+        cmocka_unit_test(a_lost_index_file_costs_only_its_markers),
+        cmocka_unit_test(a_full_volume_keeps_the_intact_files_with_markers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,12 +1,16 @@
 #include "stream/write/loss/index_rebuild.h"
 
+#include <stdlib.h>
+
 #include "base/log.h"
+#include "base/sort.h"
 #include "io/disk.h"
 #include "journal/store_memory.h"
 #include "store/format/path.h"
 #include "store/index_file/index_parity.h"
 #include "store/index_file/index_positions.h"
 #include "stream/index/msg_base.h"
+#include "stream/message/derived_markers.h"
 #include "stream/write/stream_parts.h"
 
 /* Times journal_inline_max: a quarter of the messages that may come between two checkpoints. */
@@ -47,7 +51,9 @@ static void make_room(IndexFolder folder, const IndexFileList *old) {
 IndexRebuild index_rebuild_begin(Stream *stream, const IndexFileList *old) {
     const IndexFolder folder = journal_index_folder(stream->js->journal, stream->group.id);
 
-    if (!has_room_beside(folder, old) && disk_sync_dir(folder.store_dir) == OK)
+    /* Derived markers are in no positions file, and the kept checkpoints still need them. */
+    if (!marker_runs_end(stream) && !has_room_beside(folder, old) &&
+        disk_sync_dir(folder.store_dir) == OK)
         make_room(folder, old);
     return (IndexRebuild){.stream = stream,
                           .log = journal_begin_rebuild(stream->js->journal, &stream->group),
@@ -114,6 +120,12 @@ static void add_lost(IndexRebuild *rebuild, uint64_t seq, LogPosition place) {
         rebuild->first_lost = seq;
 }
 
+static void count_added(IndexRebuild *rebuild, uint64_t seq) {
+    rebuild->last_seq = seq;
+    if (++rebuild->in_heap / HEAP_FACTOR >= journal_inline_max(rebuild->stream->js->journal))
+        write_file(rebuild);
+}
+
 void index_rebuild_add(IndexRebuild *rebuild, uint64_t seq, LogPosition place) {
     Stream *stream = rebuild->stream;
     Record record;
@@ -129,9 +141,47 @@ void index_rebuild_add(IndexRebuild *rebuild, uint64_t seq, LogPosition place) {
         rebuild->last_time_ns = msg_index_get(stream->index, seq)->time_ns;
     else
         add_lost(rebuild, seq, place);
-    rebuild->last_seq = seq;
-    if (++rebuild->in_heap / HEAP_FACTOR >= journal_inline_max(stream->js->journal))
-        write_file(rebuild);
+    count_added(rebuild, seq);
+}
+
+static int compare_with_page(const void *number, const void *page) {
+    return compare_u64(number, &((const IndexFilePage *)page)->number);
+}
+
+static bool find_message(const IndexFile *file, uint64_t seq, IndexFileMessage *out_message) {
+    const uint64_t number = seq / INDEX_FILE_PAGE_SLOTS;
+    const unsigned i = seq % INDEX_FILE_PAGE_SLOTS;
+    size_t count;
+    const IndexFilePage *pages = index_file_pages(file, &count);
+    const IndexFilePage *page =
+        count ? bsearch(&number, pages, count, sizeof *pages, compare_with_page) : NULL;
+
+    if (!page || !index_file_bit(page->has, i))
+        return false;
+    index_file_message(file, page, i, out_message);
+    return true;
+}
+
+bool index_rebuild_add_marker(IndexRebuild *rebuild, const IndexFile *file, uint64_t seq) {
+    Stream *stream = rebuild->stream;
+    IndexFileMessage marker;
+    Buf subject = {0};
+
+    if (!find_message(file, seq, &marker) || marker.subject == INDEX_FILE_NO_SUBJECT)
+        return false;
+    index_file_subject_text(file, marker.subject, &subject);
+    const SubjectId id = subject_index_add(&stream->subjects, buf_slice(&subject));
+    MsgSlot *slot = msg_index_add(stream->index, seq);
+    slot->place = MSG_IN_HEAP;
+    slot->time_ns = rebuild->last_time_ns = marker.time_ns;
+    slot->size = marker.size;
+    slot->is_tombstone = marker.is_marked;
+    stream_link(stream, id, seq, slot);
+    stream_count_live(stream, buf_slice(&subject), marker.size, 1);
+    stream->parts->expiry.ttl_live += (marker.size & MSG_HAS_TTL) != 0;
+    buf_done(&subject);
+    count_added(rebuild, seq);
+    return true;
 }
 
 Status index_rebuild_end(IndexRebuild *rebuild) {

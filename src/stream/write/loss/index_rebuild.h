@@ -18,10 +18,13 @@ typedef struct IndexRebuild {
 } IndexRebuild;
 
 /* The stream has no messages yet. If the volume has no room beside its old index files, this
- * removes those whose positions files are whole. */
+ * removes those whose positions files are whole, unless the stream has derived markers. */
 IndexRebuild index_rebuild_begin(Stream *stream, const IndexFileList *old);
 /* In the order of sequences. A message without a readable record is added as damaged. */
 void index_rebuild_add(IndexRebuild *rebuild, uint64_t seq, LogPosition place);
+/* In the same order: the derived marker seq, as an intact one of the old files has it. False: the
+ * file lacks it. */
+bool index_rebuild_add_marker(IndexRebuild *rebuild, const IndexFile *file, uint64_t seq);
 /* Fails if the log could not be read for a reason other than damage. */
 MUST_CHECK Status index_rebuild_end(IndexRebuild *rebuild);
 
