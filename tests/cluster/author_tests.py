@@ -202,7 +202,7 @@ def a_cluster_below_level_11_refuses_the_setting(context):
 @test(only_ours=True)
 def the_author_behind_an_older_server_is_unknown(context):
     cluster = Cluster(context.binary, jetstream=True, conf=ACCOUNTS)
-    with OlderLine(delay_s=0) as line, hold_port() as closed:
+    with OlderLine(["authors"]) as line, hold_port() as closed:
         put_behind(line, older := cluster["n3"], closed)
         with cluster, login(older, "bob") as bob:
             cluster.until_healthy()
