@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "io/atomic_count.h"
 #include "io/clock.h"
 #include "io/conn_private.h"
 #include "io/memory_share.h"
@@ -14,6 +15,8 @@
 enum {
     /* Other workers give memory back without telling this one. */
     POLL_MS = 10,
+    /* Nor do they tell this one when they begin to wait for what it has admitted. */
+    ADMITTED_POLL_MS = 1000,
     /* While others wait, a peer that sends less than this in that time is closed. */
     PROGRESS_BYTES = 64 * 1024,
     PROGRESS_S = 10,
@@ -28,6 +31,9 @@ struct LargeInput {
     uint64_t had_ns;
 };
 
+/* This many connections wait in line, on all workers together. */
+static AtomicCount waiting_count;
+
 /* A worker that reads none may overdraw the share by one message, so that no worker starves and a
  * message may be larger than the share. */
 static bool fits(const WorkerLoop *loop, size_t bytes) {
@@ -41,6 +47,13 @@ static void note_progress(LargeInput *large) {
     large->had_ns = large->conn->home->now_ns;
 }
 
+static void poll_within(WorkerLoop *loop, uint64_t ms) {
+    const uint64_t due_ns = loop->worker->now_ns + ms * NS_PER_MS;
+
+    if (!timer_is_set(&loop->large_timer) || due_ns < loop->large_timer.due_ns)
+        timer_set(loop->worker, &loop->large_timer, due_ns);
+}
+
 static void admit(WorkerLoop *loop, LargeInput *large) {
     list_remove(&large->link);
     list_push_back(&loop->large_admitted, &large->link);
@@ -48,6 +61,7 @@ static void admit(WorkerLoop *loop, LargeInput *large) {
     note_progress(large);
     memory_share_take(SHARE_LARGE_INPUT, large->bytes);
     conn_count_unread(large->conn);
+    poll_within(loop, ADMITTED_POLL_MS);
 }
 
 static void admit_waiting(WorkerLoop *loop) {
@@ -55,6 +69,7 @@ static void admit_waiting(WorkerLoop *loop) {
         LargeInput *first = CONTAINER_OF(loop->large_waiting.next, LargeInput, link);
         if (!fits(loop, first->bytes))
             return;
+        (void)atomic_count_sub(&waiting_count, 1);
         admit(loop, first);
         conn_resume_reading(first->conn, PAUSE_MEMORY);
     }
@@ -77,22 +92,19 @@ static void close_if_stalled(LargeInput *large) {
     conn_close(conn, CONN_END_READ_ERROR);
 }
 
-static void poll_later(WorkerLoop *loop) {
-    if (!timer_is_set(&loop->large_timer))
-        timer_set(loop->worker, &loop->large_timer,
-                  loop->worker->now_ns + (uint64_t)POLL_MS * NS_PER_MS);
-}
-
 static void on_timer(Timer *timer) {
     WorkerLoop *loop = CONTAINER_OF(timer, WorkerLoop, large_timer);
 
     admit_waiting(loop);
-    if (list_is_empty(&loop->large_waiting))
-        return;
-    LIST_FOR_EACH(link, &loop->large_admitted) {
-        close_if_stalled(CONTAINER_OF(link, LargeInput, link));
+    if (atomic_count_get(&waiting_count)) {
+        LIST_FOR_EACH(link, &loop->large_admitted) {
+            close_if_stalled(CONTAINER_OF(link, LargeInput, link));
+        }
     }
-    poll_later(loop);
+    if (!list_is_empty(&loop->large_waiting))
+        poll_within(loop, POLL_MS);
+    else if (!list_is_empty(&loop->large_admitted))
+        poll_within(loop, ADMITTED_POLL_MS);
 }
 
 void conn_shares_init(WorkerLoop *loop) {
@@ -124,8 +136,9 @@ size_t conn_read_bytes_max(Conn *conn) {
     conn->kept.ptr = mem_realloc(conn->kept.ptr, conn->kept.len);
     conn->kept.cap = conn->kept.len;
     list_push_back(&loop->large_waiting, &large->link);
+    (void)atomic_count_add(&waiting_count, 1);
     conn_pause_reading(conn, PAUSE_MEMORY);
-    poll_later(loop);
+    poll_within(loop, POLL_MS);
     return 0;
 }
 
@@ -134,6 +147,8 @@ void conn_end_large_input(Conn *conn) {
 
     if (large->is_admitted)
         memory_share_give(SHARE_LARGE_INPUT, large->bytes);
+    else
+        (void)atomic_count_sub(&waiting_count, 1);
     list_remove(&large->link);
     mem_free(large);
     conn->large = NULL;

@@ -16,7 +16,7 @@
 #include "io/listener.h"
 #include "io/memory_share.h"
 
-enum { MIB = 1024 * 1024, MESSAGE_BYTES = MIB, PEERS = 4, TURNS = 64 };
+enum { MIB = 1024 * 1024, MESSAGE_BYTES = MIB, PEERS = 4, WORKERS = 2, TURNS = 64 };
 
 /* All that it gets are messages of MESSAGE_BYTES. */
 typedef struct Peer {
@@ -70,7 +70,7 @@ static const ConnOps OPS = {.on_data = on_data, .on_closed = on_closed};
 static int set_up(void **state) {
     (void)state;
     set_free(8 * MIB);
-    if (workers_new(1, &all) != OK)
+    if (workers_new(WORKERS, &all) != OK)
         return -1;
     for (Peer *peer = peers; peer < peers + PEERS; peer++) {
         *peer = (Peer){0};
@@ -93,8 +93,8 @@ static int tear_down(void **state) {
 
 static void pass_ms(uint64_t ms) {
     ahead_ns += ms * NS_PER_MS;
-    for (unsigned i = 0; i < 4; i++)
-        worker_turn(all[0], false);
+    for (unsigned i = 0; i < 4 * WORKERS; i++)
+        worker_turn(all[i % WORKERS], false);
 }
 
 /* As far as its socket takes it. */
@@ -105,7 +105,7 @@ static void send_up_to(Peer *peer, size_t total) {
         const ssize_t n =
             send(peer->fd, zeros, left < PART_BYTES ? left : PART_BYTES, MSG_NOSIGNAL);
         peer->sent += n > 0 ? (size_t)n : 0;
-        worker_turn(all[0], false);
+        worker_turn(peer->conn.home, false);
     }
 }
 
@@ -148,6 +148,46 @@ static void a_peer_that_stalls_is_closed_only_when_others_wait(void **state) {
     assert_true(peers[0].is_closed && !peers[1].is_closed);
     send_up_to(&peers[2], MESSAGE_BYTES);
     assert_int_equal(peers[2].messages, 1);
+}
+
+static void move_to_second_worker(Peer *peer) {
+    (void)close(peer->fd);
+    conn_done(&peer->conn);
+    *peer = (Peer){0};
+    peer->fd = rig_conn_open(&peer->conn, all[1], &OPS);
+    peer->conn.shares_memory = true;
+}
+
+/* Three peers stall on the first worker, and then the share shrinks to two messages. */
+static void stall_beyond_the_share(void) {
+    move_to_second_worker(&peers[3]);
+    set_free(16 * MIB);
+    for (Peer *peer = peers; peer < peers + 3; peer++)
+        send_up_to(peer, MESSAGE_BYTES / 16);
+    set_free(8 * MIB);
+    send_up_to(&peers[3], MESSAGE_BYTES);
+    assert_true(conn_is_paused(&peers[3].conn));
+}
+
+static void a_peer_that_stalls_is_closed_when_another_worker_waits(void **state) {
+    (void)state;
+    stall_beyond_the_share();
+    pass_ms(5000);
+    assert_false(peers[0].is_closed);
+    pass_ms(6000);
+    assert_true(peers[0].is_closed);
+    pass_ms(20);
+    send_up_to(&peers[3], MESSAGE_BYTES);
+    assert_int_equal(peers[3].messages, 1);
+}
+
+static void nobody_is_closed_for_a_peer_that_has_left_the_line(void **state) {
+    (void)state;
+    stall_beyond_the_share();
+    conn_close(&peers[3].conn, CONN_END_OURS);
+    pass_ms(1);
+    pass_ms(60 * 1000);
+    assert_false(peers[0].is_closed || peers[1].is_closed || peers[2].is_closed);
 }
 
 static void large_messages_wait_while_streams_hold_much(void **state) {
@@ -248,6 +288,8 @@ int main(void) {
         TEST(a_large_message_waits_until_the_whole_of_it_fits),
         TEST(what_is_only_announced_keeps_nobody_waiting),
         TEST(a_peer_that_stalls_is_closed_only_when_others_wait),
+        TEST(a_peer_that_stalls_is_closed_when_another_worker_waits),
+        TEST(nobody_is_closed_for_a_peer_that_has_left_the_line),
         TEST(large_messages_wait_while_streams_hold_much),
         TEST(unread_output_takes_no_more_than_is_free),
         TEST(much_output_closes_nobody_while_memory_is_ample),
