@@ -18,6 +18,7 @@ store_sources += files(
   'restored_file.c',
   'server_file.c',
   'sha256.c',
+  'stream_head.c',
   'super.c',
   'witness_file.c',
 )

@@ -13,6 +13,7 @@
 #include "store/format/path.h"
 #include "store/format/restore_mark.h"
 #include "store/format/restored_file.h"
+#include "store/format/stream_head.h"
 #include "store/format/witness_file.h"
 #include "store/index_file/index_positions.h"
 #include "store/tool/backup.h"
@@ -52,6 +53,7 @@ typedef struct Restoring {
     LogPosition behind_gap; /* the block before them, and the place of the one behind them */
     bool has_unfinished;    /* a run that did not finish has left blocks behind run.end */
     Map64 after;            /* group -> first index at or behind the cut */
+    Map64 after_ns;         /* stream -> the time of that entry; see has_begun_next */
     uint64_t checkpoint;
     LogPosition floor;
     uint64_t epoch;
@@ -79,6 +81,15 @@ static bool changes_state_without_index(const Record *record) {
             record->type != RECORD_OUTCOMES);
 }
 
+/* An entry removes what is due at its time, and what its config no longer allows. So one that is
+ * neither later than the point nor a config removes nothing that the point should have. */
+static bool may_remove_too_much(const Restoring *restoring, const Record *record) {
+    const RestorePoint *point = restoring->point;
+    const int64_t point_ns = point->has_time ? point->time_ns : restoring->report->last_time_ns;
+    return record->group != 0 &&
+           (record->time_ns > point_ns || record->type == RECORD_STREAM_CONFIG);
+}
+
 static void note_after(Restoring *restoring, const Record *record) {
     if (!restoring->has_cut_time)
         restoring->cut_ns = record->time_ns;
@@ -92,6 +103,8 @@ static void note_after(Restoring *restoring, const Record *record) {
         return;
     void *index = (void *)(uintptr_t)record->index;
     map64_put(&restoring->after, record->group, index);
+    if (may_remove_too_much(restoring, record))
+        map64_put(&restoring->after_ns, record->group, (void *)(intptr_t)record->time_ns);
     if (restoring->point->out_next_indexes && record->time_ns > restoring->point->time_ns)
         map64_put(restoring->point->out_next_indexes, record->group, index);
 }
@@ -236,14 +249,24 @@ static Status walk_log(Restoring *restoring) {
 
 typedef struct Suits {
     Restoring *restoring;
+    bool is_early; /* the checkpoint is known to be older than the point */
     bool is_good;
 } Suits;
+
+/* A stream may be saved between the steps of an entry, under the index before it
+ * (JournalGroup.is_resumable). Only its clock shows that, which has reached the entry's time. */
+static bool has_begun_next(const Restoring *restoring, uint32_t group, Slice state) {
+    const int64_t next_ns = (intptr_t)map64_get(&restoring->after_ns, group);
+    int64_t clock_ns;
+    return next_ns && stream_head_read_clock(state, &clock_ns) && clock_ns >= next_ns;
+}
 
 static void on_state(void *cookie, uint32_t group, uint64_t index, Slice state) {
     Suits *suits = cookie;
     uint64_t after = (uintptr_t)map64_get(&suits->restoring->after, group);
-    (void)state;
     if (after && index >= after)
+        suits->is_good = false;
+    if (index + 1 == after && !suits->is_early && has_begun_next(suits->restoring, group, state))
         suits->is_good = false;
 }
 
@@ -270,14 +293,14 @@ static Status choose_checkpoint(Restoring *restoring) {
     LogPosition cut = log_position_of(restoring->cut.segment, restoring->cut.offset);
     bool is_finished = !restoring->needs_finished_checkpoint;
     for (size_t i = scan->checkpoints.len; i-- > 0;) {
-        Suits suits = {restoring, true};
+        Suits suits = {restoring, scan->checkpoints.at[i] <= restoring->point->early_checkpoint,
+                       true};
         LogPosition floor = 0;
         bool is_cut = restoring->cut.is_there;
         if (checkpoint_read(scan->dir, scan->checkpoints.at[i], scan->cipher,
                             is_cut ? on_state : NULL, &suits, &floor) != OK)
             continue;
-        bool was_finished =
-            is_finished || scan->checkpoints.at[i] <= restoring->point->early_checkpoint;
+        bool was_finished = is_finished || suits.is_early;
         is_finished |= floor <= cut;              /* the older ones were, before this one began */
         bool began_later = is_cut && floor > cut; /* it may hold notes, which have no index */
         if (!suits.is_good || !was_finished || began_later ||
@@ -647,5 +670,6 @@ Status backup_restore(const char *target, const char *dir, const RestorePoint *p
         status == OK ? run(&restoring) : fail(&restoring, status, "the key is not the backup's");
     store_scan_done(&restoring.scan);
     map64_done(&restoring.after);
+    map64_done(&restoring.after_ns);
     return status;
 }

@@ -6,13 +6,12 @@
  * state is written: 6 lacks the runs, and 5 also the layout, which only several index files need.
  * Version 4 lacks what was moved, and version 3
  * the part of stream_base.c; earlier ones have only positions (stream_places.c). */
+#include "store/format/stream_head.h"
 #include "stream/index/packed.h"
 #include "stream/message/derived_markers.h"
 #include "stream/write/state_positions.h"
 #include "stream/write/stream_group.h"
 #include "stream/write/stream_parts.h"
-
-enum { VERSION_WITHOUT_LAYOUT = 5, VERSION_WITHOUT_RUNS = 6, STREAM_STATE_VERSION = 7 };
 
 MessagesForm stream_form_now(const Stream *stream) {
     const IndexStack *stack = subject_index_stack(&stream->subjects);
@@ -25,20 +24,20 @@ MessagesForm stream_form_now(const Stream *stream) {
 
 static void write_version(Buf *out, Slice layout, bool has_runs) {
     packed_write_u64(out, has_runs     ? STREAM_STATE_VERSION
-                          : layout.len ? VERSION_WITHOUT_RUNS
-                                       : VERSION_WITHOUT_LAYOUT);
+                          : layout.len ? STREAM_STATE_WITHOUT_RUNS
+                                       : STREAM_STATE_WITHOUT_LAYOUT);
     if (has_runs || layout.len)
         packed_write_slice(out, layout);
 }
 
 static bool read_layout(Slice *from, uint64_t version, Slice *out_layout) {
     *out_layout = (Slice){0};
-    return version <= VERSION_WITHOUT_LAYOUT || packed_read_slice(from, out_layout);
+    return version <= STREAM_STATE_WITHOUT_LAYOUT || packed_read_slice(from, out_layout);
 }
 
 static bool read_runs(Slice *from, uint64_t version, Slice *out_runs) {
     *out_runs = (Slice){0};
-    return version <= VERSION_WITHOUT_RUNS || packed_read_slice(from, out_runs);
+    return version <= STREAM_STATE_WITHOUT_RUNS || packed_read_slice(from, out_runs);
 }
 
 static void write_runs(const Stream *stream, Buf *out) {
@@ -54,13 +53,19 @@ void stream_state_add_layout(Buf *state, const IndexStack *stack) {
         return;
     const bool has_runs = state->ptr[0] == STREAM_STATE_VERSION;
     const size_t replaced = has_runs ? 2 : 1; /* the version, and an empty layout */
-    ASSERT(has_runs ? state->ptr[1] == 0 : state->ptr[0] == VERSION_WITHOUT_LAYOUT);
+    ASSERT(has_runs ? state->ptr[1] == 0 : state->ptr[0] == STREAM_STATE_WITHOUT_LAYOUT);
     write_version(&head, buf_slice(&stack->layout_bytes), has_runs);
     (void)buf_reserve(state, head.len); /* in place, as a state may be large */
     memmove(state->ptr + head.len, state->ptr + replaced, state->len - replaced);
     memcpy(state->ptr, head.ptr, head.len);
     state->len += head.len - replaced;
     buf_done(&head);
+}
+
+/* A start replays the entries that are in flight now. The clock may be far beyond their time, and
+ * they would then look like a step back. */
+static int64_t saved_clock_ns(const Stream *stream) {
+    return stream->group.in_flight ? stream->applied_ns : clock_step_reached_ns(stream);
 }
 
 void stream_state_save(Stream *stream, const MessagesForm *form, Buf *out) {
@@ -72,7 +77,7 @@ void stream_state_save(Stream *stream, const MessagesForm *form, Buf *out) {
     write_version(out, form ? form->layout : (Slice){0}, has_runs);
     packed_write_slice(out, buf_slice(&json));
     packed_write_i64(out, stream->created_ns);
-    packed_write_i64(out, clock_step_reached_ns(stream));
+    packed_write_i64(out, saved_clock_ns(stream));
     packed_write_u64(out, stream->state.first_seq);
     packed_write_u64(out, stream->state.last_seq);
     packed_write_i64(out, stream->state.last_time_ns);

@@ -8,10 +8,13 @@
 
 #include <cmocka.h>
 
+#include "base/mem.h"
+#include "journal/offline.h"
 #include "rig/world_stream.h"
 #include "rig/wrap.h"
 #include "sim/disk_sim.h"
 #include "store/format/path.h"
+#include "store/tool/backup.h"
 #include "stream/index/msg_base.h"
 #include "stream/index/packed.h"
 #include "stream/lifecycle/stream_save.h"
@@ -293,18 +296,26 @@ static void begin_removal(Removal how) {
 }
 
 /* Each key keeps its newer value, so its subject comes onto the heap. */
-static void check_removal_of_old_values(Removal how) {
-    begin(0, 0);
+static void put_old_and_new_values(Removal how) {
     world_succeed(API "STREAM.CREATE.KV_b", config(2, how == BY_AGE ? HOUR_S : 2 * HOUR_S, 0));
     put_keys(KEYS);
     let_pass(HOUR_S / 2);
     put_keys(KEYS);
     make_checkpoint();
+}
+
+static void restart_with_little_memory(void) {
     lose_power();
     memory_limit = LIMIT_BYTES;
     let_pass(HOUR_S / 2);
     world_open();
     measured = bucket();
+}
+
+static void check_removal_of_old_values(Removal how) {
+    begin(0, 0);
+    put_old_and_new_values(how);
+    restart_with_little_memory();
     begin_removal(how);
     const uint64_t crash_seq = how == BY_PURGE ? KEYS : KEYS / 4 * 3; /* a purge would not go on */
     STEP_UNTIL(bucket()->state.first_seq > crash_seq);
@@ -359,6 +370,106 @@ static uint64_t count_after_resumed_trim(Slice sections) {
 static void the_stored_section_of_a_lower_history_resumes_the_trim(void **state) {
     assert_int_equal(count_after_resumed_trim(LIT("\x00")), 2);
     assert_int_equal(count_after_resumed_trim(LIT("\x01\x1b\x01\x01")), 1);
+}
+
+/* ---- checkpoints that have a part of an entry ---- */
+
+/* The simulated disk does not know a folder by a path that ends with a slash. */
+WRAP(char *, path_join, const char *dir, const char *name) {
+    return *name ? __real_path_join(dir, name) : mem_copy(dir, strlen(dir));
+}
+
+static void back_up(void) {
+    BackupReport report;
+    assert_int_equal(backup_run(world.options.journal.log.dir, "/backup", &report), OK);
+}
+
+/* It restores the present store to wall_ns, and starts the copy at that time. */
+static void expect_all_values_at(int64_t wall_ns) {
+    const RestorePoint point = {.has_time = true, .time_ns = wall_ns};
+    RestoreReport report;
+
+    back_up();
+    lose_power();
+    assert_int_equal(backup_restore("/backup", "/restored", &point, &report), OK);
+    world.wall_ns = wall_ns;
+    world.options.journal.log.dir = "/restored";
+    world_open();
+    assert_int_equal(bucket()->state.messages, 2 * KEYS);
+    assert_int_equal(bucket()->config->max_msgs_per_subject, 2);
+}
+
+/* The floor of the checkpoints stays before the point, as it does for a replica that is late. */
+static void a_restore_has_no_part_of_a_later_expiry(void **state) {
+    begin(0, 0);
+    put_old_and_new_values(BY_AGE);
+    back_up();
+    const int64_t point_ns = world.wall_ns;
+    restart_with_little_memory();
+    journal_keep_floor(world.all[0]->journal, true);
+    make_checkpoint();
+    make_checkpoint();
+    assert_in_range(bucket()->state.first_seq, 2, KEYS);
+    expect_all_values_at(point_ns);
+    world_done();
+}
+
+/* A checkpoint saves the catalog before the update, and waits for another stream's index file.
+ * Then it saves the bucket with a part of the update. */
+static void check_restore_before_update(Removal how) {
+    begin(0, 0);
+    world_succeed(API "STREAM.CREATE.A", "{\"name\":\"A\"}");
+    world_succeed(API "STREAM.CREATE.B", "{\"name\":\"B\"}");
+    put_old_and_new_values(how);
+    back_up();
+    restart_with_little_memory();
+    Stream *other = world_find_stream("A");
+    if (other->group.home != world.all[0])
+        other = world_find_stream("B");
+    for (unsigned i = 0; i < 2 * MSG_PAGE_SLOTS; i++)
+        world_tell(text("%.*s", SLICE_ARG(stream_name(other))), "", "v");
+    STEP_UNTIL(other->state.messages == 2 * MSG_PAGE_SLOTS);
+    other->group.wants_index_file = true;
+    const uint64_t checkpoint = journal_want_checkpoint(world.all[0]->journal);
+    STEP_UNTIL(other->parts->build);
+    world.holds_jobs = true;
+    const int64_t point_ns = world.wall_ns;
+    let_pass(1);
+    begin_removal(how);
+    STEP_UNTIL(bucket()->state.first_seq > 1);
+    world.holds_jobs = false;
+    STEP_UNTIL(journal_has_checkpoint(world.all[0]->journal, checkpoint));
+    assert_in_range(bucket()->state.first_seq, 2, KEYS);
+    expect_all_values_at(point_ns);
+    world_done();
+}
+
+static void a_restore_has_no_part_of_a_later_update(void **state) {
+    check_restore_before_update(BY_LOWER_TTL);
+    check_restore_before_update(BY_LOWER_HISTORY);
+}
+
+static void an_entry_that_is_resumed_late_is_no_step_of_the_clock(void **state) {
+    begin(0, 0);
+    put_old_and_new_values(BY_LOWER_HISTORY);
+    restart_with_little_memory();
+    expect(world_ask_with("$KV.b.0", "NATS/1.0\r\nNats-TTL: 1h\r\n\r\n", "v"), "\"seq\":");
+    world_succeed(API "HW.TOUCH.KV_b", "{\"subject\":\"$KV.b.0\",\"ttl\":\"10m\"}");
+    const uint64_t index = bucket()->group.index_applied, seq = bucket()->state.last_seq;
+    begin_removal(BY_LOWER_HISTORY);
+    STEP_UNTIL(bucket()->group.is_resumable);
+    let_pass(300);
+    (void)stream_clock(bucket()); /* as any request does */
+    STEP_UNTIL(bucket()->state.first_seq > KEYS / 4 * 3);
+    lose_power();
+    world_open();
+    assert_int_equal(bucket()->group.index_loaded, index);
+    let_pass(200);
+    world_step(200);
+    assert_non_null(msg_index_get(bucket()->index, seq));
+    let_pass(100);
+    STEP_UNTIL(!msg_index_get(bucket()->index, seq));
+    world_done();
 }
 
 /* ---- reads and writes meanwhile ---- */
@@ -611,6 +722,9 @@ int main(void) {
         cmocka_unit_test(a_start_keeps_few_of_the_markers_of_a_checkpoint),
         cmocka_unit_test(old_values_are_removed_within_the_memory),
         cmocka_unit_test(the_stored_section_of_a_lower_history_resumes_the_trim),
+        cmocka_unit_test(a_restore_has_no_part_of_a_later_expiry),
+        cmocka_unit_test(a_restore_has_no_part_of_a_later_update),
+        cmocka_unit_test(an_entry_that_is_resumed_late_is_no_step_of_the_clock),
         cmocka_unit_test(nobody_sees_a_key_whose_marker_waits),
         cmocka_unit_test(an_index_file_copies_only_the_ttls_of_its_new_messages),
         cmocka_unit_test(a_lost_index_file_costs_only_its_markers),
