@@ -37,15 +37,16 @@ static uint64_t most(uint64_t a, uint64_t b) {
     return a > b ? a : b;
 }
 
-/* With less, the log gives up its spares and cleans without pauses. */
-static uint64_t needed_by_store(uint64_t log_bytes, uint64_t free_bytes) {
+/* With less, the log gives up its spares and cleans without pauses. The forecast (forecast.h) is
+ * only known to the running store, and is about as large as the files that it would replace. */
+static uint64_t needed_by_store(uint64_t log_bytes, uint64_t state_bytes, uint64_t free_bytes) {
     const SpaceBudget budget = space_budget(
         &(SpaceFacts){.capacity = log_bytes + free_bytes, .used = log_bytes, .live = log_bytes});
-    return budget.tight + budget.spare_free;
+    return budget.tight + budget.spare_free + state_bytes;
 }
 
-uint64_t backup_room_wanted(uint64_t log_bytes, uint64_t free_bytes) {
-    return needed_by_store(log_bytes, free_bytes) + log_bytes / GROWTH_SHARE;
+uint64_t backup_room_wanted(uint64_t log_bytes, uint64_t state_bytes, uint64_t free_bytes) {
+    return needed_by_store(log_bytes, state_bytes, free_bytes) + log_bytes / GROWTH_SHARE;
 }
 
 /* ---- measuring ---- */
@@ -54,14 +55,15 @@ static Target *target_of(const BackupRoom *room) {
     return room->retention.repository->target;
 }
 
-static void measure_log(BackupRoom *room) {
+static void measure_store(BackupRoom *room) {
     room->log_bytes = shared_space_log_bytes(room->store_dir);
+    room->state_bytes = shared_space_state_bytes(room->store_dir);
 }
 
 static void measure_space(BackupRoom *room) {
     const char *name = target_name(target_of(room));
 
-    measure_log(room);
+    measure_store(room);
     if (!target_is_s3(slice_of_text(name)))
         room->space = shared_space_measure(room->store_dir, name);
 }
@@ -70,7 +72,8 @@ uint64_t backup_room_needed(const char *store_dir) {
     uint64_t free_bytes;
 
     return disk_free_bytes(store_dir, &free_bytes, &(uint64_t){0}) == OK
-               ? needed_by_store(shared_space_log_bytes(store_dir), free_bytes)
+               ? needed_by_store(shared_space_log_bytes(store_dir),
+                                 shared_space_state_bytes(store_dir), free_bytes)
                : 0;
 }
 
@@ -94,7 +97,8 @@ uint64_t backup_room_lacked_by_store(const BackupRoom *room) {
     uint64_t free_bytes;
     if (!backup_room_is_the_stores(room) || !measure_free(room, &free_bytes))
         return 0;
-    return minus_or_zero(backup_room_wanted(room->log_bytes, free_bytes), free_bytes);
+    return minus_or_zero(backup_room_wanted(room->log_bytes, room->state_bytes, free_bytes),
+                         free_bytes);
 }
 
 /* Why backups stay that could make room. */
@@ -119,7 +123,7 @@ Status backup_room_check(BackupRoom *room, uint64_t written, uint64_t bytes) {
         return OK;
     if (disk_free_bytes(room->store_dir, &of_store, &(uint64_t){0}) == OK) {
         const uint64_t left = minus_or_zero(of_store, bytes);
-        room->has_met_store = left < needed_by_store(room->log_bytes, left) &&
+        room->has_met_store = left < needed_by_store(room->log_bytes, room->state_bytes, left) &&
                               shared_space_is_taken(&room->space, written);
         if (room->has_met_store)
             return target_fail(target_of(room), ERR_FULL,
@@ -268,7 +272,7 @@ Status backup_room_keep_share(BackupRoom *room, BackupSizes sizes) {
         return OK;
     if (!backup_room_is_the_stores(room))
         return remove_if_worthwhile(room, lacked_by_folder(room, sizes, free_bytes));
-    measure_log(room);
+    measure_store(room);
     const uint64_t share = (free_bytes + room->log_bytes + sizes.all) / OLDER_SHARE;
     const uint64_t excess = minus_or_zero(sizes.all, sizes.newest + share);
     const Status status = remove_oldest(room, (RetentionGoal){excess});

@@ -12,8 +12,9 @@
 #include "backup/retention.h"
 #include "store/tool/shared_space.h"
 
-/* With less free space on the store's volume, old backups go. */
-uint64_t backup_room_wanted(uint64_t log_bytes, uint64_t free_bytes);
+/* With less free space on the store's volume, old backups go. state_bytes: of the store's
+ * checkpoints and index files. */
+uint64_t backup_room_wanted(uint64_t log_bytes, uint64_t state_bytes, uint64_t free_bytes);
 /* The free space on the store's volume that no backup may take. */
 uint64_t backup_room_needed(const char *store_dir);
 
@@ -23,6 +24,7 @@ typedef struct BackupRoom {
     SharedSpace space;    /* before the present attempt; zero for an S3 target */
     bool has_met_store;   /* that attempt was stopped to leave the store its room */
     uint64_t log_bytes;   /* of the store's files */
+    uint64_t state_bytes; /* as shared_space_state_bytes */
     uint64_t retry_bytes; /* that were freed for the last retry */
     uint64_t removed;     /* backups */
 } BackupRoom;

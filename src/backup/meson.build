@@ -36,3 +36,8 @@ backup_dep = declare_dependency(link_with: backup_lib, dependencies: backup_deps
 foreach name : ['aws_settings_test', 'liveness_test', 'restore_choice_test', 'retention_test']
   test(name, executable(name, name + '.c', dependencies: [backup_dep, cmocka]), suite: 'unit')
 endforeach
+test(
+  'backup_room_test',
+  executable('backup_room_test', 'backup_room_test.c', link_args: '-Wl,--wrap=disk_free_bytes', dependencies: [backup_dep, cmocka]),
+  suite: 'unit',
+)

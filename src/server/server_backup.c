@@ -165,10 +165,12 @@ static bool consider_room(ServerBackup *backup) {
     const Server *server = backup->server;
     const uint64_t log_bytes = log_file_bytes(log_of(server));
     const uint64_t free_bytes = minus_or_zero(log_capacity(log_of(server)), log_bytes);
-    const uint64_t wanted = backup_room_wanted(log_bytes, free_bytes);
+    JournalSpace space;
 
     if (!backup->may_free_room || free_bytes == backup->free_bytes)
         return false;
+    journal_store_space(server->store, &space);
+    const uint64_t wanted = backup_room_wanted(log_bytes, space.index_bytes, free_bytes);
     backup->free_bytes = free_bytes;
     if (free_bytes < wanted)
         backup->making_room = backup_thread_make_room(server->options, server->store_dir,

@@ -44,23 +44,32 @@ bool shared_space_is_evident(const char *store_dir, const char *target) {
            have_equal_free_space(store_dir, folder);
 }
 
-typedef struct LogFiles {
+typedef struct FileSum {
     const char *folder;
     uint64_t bytes;
-} LogFiles;
+} FileSum;
 
-static void add_log_file(void *cookie, const char *name, bool is_dir) {
-    LogFiles *files = cookie;
-    CLEANUP(path_free) char *path = path_join(files->folder, name);
+static void add_file(void *cookie, const char *name, bool is_dir) {
+    FileSum *sum = cookie;
+    CLEANUP(path_free) char *path = path_join(sum->folder, name);
     uint64_t bytes;
     if (!is_dir && path_file_bytes(path, &bytes) == OK)
-        files->bytes += bytes;
+        sum->bytes += bytes;
+}
+
+static uint64_t bytes_in(const char *folder) {
+    FileSum sum = {folder};
+    return disk_list(folder, add_file, &sum) == OK ? sum.bytes : 0;
 }
 
 uint64_t shared_space_log_bytes(const char *store_dir) {
     CLEANUP(path_free) char *folder = path_join(store_dir, "log");
-    LogFiles files = {folder};
-    return disk_list(folder, add_log_file, &files) == OK ? files.bytes : 0;
+    return bytes_in(folder);
+}
+
+uint64_t shared_space_state_bytes(const char *store_dir) {
+    CLEANUP(path_free) char *folder = path_join(store_dir, "idx");
+    return bytes_in(store_dir) + bytes_in(folder);
 }
 
 static uint64_t capacity_of(const char *store_dir) {

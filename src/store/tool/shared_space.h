@@ -17,6 +17,8 @@ typedef struct SharedSpace {
 bool shared_space_is_evident(const char *store_dir, const char *target);
 /* The size of the files in the store's log; 0 if they cannot be listed. */
 uint64_t shared_space_log_bytes(const char *store_dir);
+/* The size of its checkpoints and index files, with the small files beside them. */
+uint64_t shared_space_state_bytes(const char *store_dir);
 
 SharedSpace shared_space_measure(const char *store_dir, const char *target);
 /* Whether the backup, which has written so many bytes since the measurement, takes the store's
