@@ -6,6 +6,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/ioctl.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -165,8 +166,20 @@ void conn_end_by_peer(Conn *conn) {
     conn_end_after_flush(conn, CONN_END_PEER);
 }
 
+/* Small allocations would split the free block of an abandoned message. Each further one would then
+ * take new pages, while the earlier ones stay resident. */
+static void give_back_pages(const Buf *kept) {
+    const size_t page = (size_t)sysconf(_SC_PAGESIZE);
+    const size_t skipped = -(uintptr_t)kept->ptr & (page - 1);
+
+    if (kept->cap >= skipped + page)
+        (void)madvise(kept->ptr + skipped, (kept->cap - skipped) & ~(page - 1), MADV_DONTNEED);
+}
+
 static void release(Conn *conn) {
     loop_forget_events(conn->home->loop, &conn->watch);
+    if (conn->large)
+        give_back_pages(&conn->kept);
     buf_done(&conn->kept);
     conn_count_unread(conn);
     if (conn->large)
