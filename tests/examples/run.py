@@ -21,7 +21,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+sys.path[:0] = [str(ROOT / "tests"), str(ROOT / "tests/examples")]  # lives load this file too
 import failover
 from lib import runner
 from lib.cluster.init_cluster import InitCluster
