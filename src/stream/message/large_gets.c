@@ -2,6 +2,7 @@
 
 #include "io/clock.h"
 #include "io/conn.h"
+#include "io/memory_share.h"
 #include "journal/store_memory.h"
 #include "stream/message/messages_private.h"
 #include "stream/message/stream_index.h"
@@ -10,12 +11,20 @@ enum {
     LARGE_BYTES = 16 * 1024,
     /* An answer may still be on its way to its connection's worker for so long. */
     POLL_MS = 5,
-    /* Answers that are not written yet may take these shares of the limit. Beyond the first share,
-     * only clients that keep up get more. Clients are closed at a quarter
-     * (conn_set_pending_total_max). */
-    FREE_SHARE = 16,
-    UNSENT_SHARE_MAX = 8,
+    UNSENT_SHARE_MAX = 8, /* of the limit */
+    /* Less output is below half of any share, and spares the usual get a look at the clock. */
+    LITTLE_BYTES = 1024 * 1024,
 };
+
+/* Answers that are not written yet may take so much. Beyond half of it, only clients that keep up
+ * get more. Clients are closed at a quarter of the limit, or when their output is more than the
+ * free memory (conn_set_pending_total_max), so this stays well below both. */
+static uint64_t unsent_max(uint64_t limit, uint64_t unsent) {
+    const uint64_t of_limit = limit / UNSENT_SHARE_MAX;
+    const uint64_t of_free = unsent < LITTLE_BYTES ? UINT64_MAX : memory_share();
+
+    return of_free < of_limit ? of_free : of_limit;
+}
 
 static uint64_t recent_bytes(const JetStream *js) {
     return js->home->now_ns < js->large_answers.until_ns ? js->large_answers.bytes : 0;
@@ -24,14 +33,17 @@ static uint64_t recent_bytes(const JetStream *js) {
 bool large_get_must_wait(Stream *stream, uint64_t seq, Slice reply) {
     const MemoryRoom room = journal_memory_room(stream->js->journal);
     const uint64_t recent = recent_bytes(stream->js), unsent = conn_pending_of_process() + recent;
+    const uint64_t max = unsent_max(room.limit, unsent);
+    /* Answers in the mail to a worker that is behind are in neither count. */
+    const bool is_behind = bus_has_worker_behind(stream->js->home->bus);
 
-    if ((unsent < room.limit / FREE_SHARE && recent <= room.for_reads) ||
+    if ((!is_behind && unsent < max / 2 && recent <= room.for_reads) ||
         !stream_index_has_message(stream, seq))
         return false;
     const MsgSlot *slot = msg_index_get(stream->index, seq);
     if (!slot || (slot->size & MSG_LEN_MASK) < LARGE_BYTES)
         return false;
-    return unsent >= room.limit / UNSENT_SHARE_MAX || recent > room.for_reads ||
+    return is_behind || unsent >= max || recent > room.for_reads ||
            bus_is_congested(stream->account, reply);
 }
 
