@@ -54,7 +54,8 @@ class Writers:
         end = time.monotonic() + PUBLISH_EVERY_S
         while answer := wire.take(lambda op: isinstance(op, Msg), max(0.001, end - time.monotonic())):
             _, stream, number = answer.subject.split(".")
-            self.answers.setdefault((stream, int(number)), []).append(answer.data)
+            key = stream, int(number)
+            self.answers[key] = [*self.answers.get(key, ()), answer.data]  # Another thread reads it, so it is never empty.
 
     def acknowledged(self):
         """(stream, number) -> sequence"""
