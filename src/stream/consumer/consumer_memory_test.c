@@ -13,8 +13,10 @@
 
 enum {
     AMPLE_MIB = 10,
-    FULL_MIB = 200, /* of 256 */
-    LAST_MIB = 240,
+    /* The limit is 256. The server deducts up to 22 for the real heap's unused pages, of which a
+     * sanitizer has many. Each size lies within its level with or without them. */
+    FULL_MIB = 214,
+    LAST_MIB = 248,
     MESSAGES = 40,
     /* With so many other consumers, each has a part of 7 in the reserve. */
     OTHERS = 4096,
