@@ -57,6 +57,7 @@ jetstream_sources += files(
   'health/own_check.c',
   'health/own_limits.c',
   'health/own_report.c',
+  'health/progress_text.c',
   'health/risk_text.c',
   'health/server_summary.c',
   'health/settled_check.c',

@@ -2,6 +2,7 @@
 
 #include "base/sort.h"
 #include "base/vec.h"
+#include "catalog/health/progress_text.h"
 #include "catalog/meta/meta_view.h"
 #include "journal/maintenance/erase.h"
 #include "journal/maintenance/scrubber.h"
@@ -38,7 +39,7 @@ typedef struct Jsz {
     Page *page;
     const MonitorFacts *facts;
     bool accounts, streams, consumers, config, direct_consumers, raft, servers, leader_only,
-        stream_leader_only;
+        stream_leader_only, progress;
     MetaView meta;
     int64_t offset, limit;
     Buf only; /* acc */
@@ -61,6 +62,8 @@ static bool shows_groups(const Jsz *all) {
 static void write_consumer(const Jsz *all, Buf *out, Consumer *consumer) {
     buf_append_char(out, '{');
     consumer_info_write(out, consumer, all->config ? SHOW_CONFIG : SHOW_NO_CONFIG);
+    if (all->progress)
+        progress_add_to_info(out, consumer);
     buf_append_char(out, '}');
 }
 
@@ -421,6 +424,7 @@ static bool read_parameters(Page *page, Jsz *all) {
            page_bool(page, LIT("leader-only"), &all->leader_only) &&
            page_bool(page, LIT("stream-leader-only"), &all->stream_leader_only) &&
            page_bool(page, LIT("hw-servers"), &all->servers) &&
+           page_bool(page, LIT("hw-progress"), &all->progress) &&
            page_bool(page, LIT("raft"), &all->raft) &&
            page_int(page, LIT("offset"), &all->offset) && page_int(page, LIT("limit"), &all->limit);
 }

@@ -7,6 +7,7 @@
 #include "monitor/metrics_text.h"
 #include "proto/json.h"
 #include "stream/call/group_view.h"
+#include "stream/consumer/consumer_progress.h"
 #include "stream/consumer/hosting.h"
 #include "stream/lifecycle/read_replica_view.h"
 #include "stream/source/source.h"
@@ -69,6 +70,8 @@ static const Family consumer_families[] = {
     {"jetstream_consumer_num_waiting", "Number of waiting fetch requests of a pull consumer",
      METRIC_GAUGE},
     {"jetstream_consumer_num_pending", "Number of pending messages from a consumer", METRIC_GAUGE},
+    {"holdwater_consumer_stuck_seconds",
+     "How long a consumer that is stuck has made no progress; else 0", METRIC_GAUGE},
     {0},
 };
 static const Family mirror_families[] = {
@@ -240,6 +243,14 @@ static void add_sources(StreamSamples *of, Stream *stream) {
     buf_done(&text);
 }
 
+static double stuck_seconds(Consumer *consumer) {
+    ConsumerProgress progress;
+
+    return consumer_progress(consumer, &progress) && progress.is_stuck
+               ? (double)progress.waited_ns / 1e9
+               : 0;
+}
+
 static void add_consumer(StreamSamples *of, const Stream *stream, Consumer *consumer) {
     ConsumerStats stats;
     Slice host;
@@ -257,7 +268,7 @@ static void add_consumer(StreamSamples *of, const Stream *stream, Consumer *cons
                            {(double)stats.delivered_dseq, (double)stats.delivered_sseq,
                             (double)stats.floor_dseq, (double)stats.floor_sseq,
                             (double)stats.ack_pending, (double)stats.redelivered,
-                            (double)stats.waiting, (double)stats.pending}};
+                            (double)stats.waiting, (double)stats.pending, stuck_seconds(consumer)}};
     vec_push(&of->of[OF_CONSUMER], sample);
     buf_done(&labels);
 }

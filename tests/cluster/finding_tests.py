@@ -5,7 +5,6 @@ import contextlib
 import json
 import os
 import re
-import shlex
 import signal
 import subprocess
 import tempfile
@@ -15,7 +14,7 @@ from pathlib import Path
 
 from lib.certs import Certs
 from lib.cluster.clocks import give_clock, set_clock
-from lib.cluster.commands import counted, listed, until_found, until_reported, until_shown
+from lib.cluster.commands import counted, follow, listed, until_found, until_reported, until_shown
 from lib.cluster.disks import set_failing
 from lib.cluster.replicas import as_operator, configure, create_filled, lead_from, wipe
 from lib.cluster.repositories import filled_cluster, tool
@@ -23,7 +22,7 @@ from lib.cluster.rig import ACCOUNTS, Cluster, ask, store
 from lib.memory_limit import BUCKET, SMALL_SEGMENTS, publish_all, puts, set_limit
 from lib.paths import ROOT
 from lib.runner import Skip
-from lib.server import HANG_S, Server, until
+from lib.server import Server, until
 from lib.volume import MIB, occupy, volume
 from lib.wire import Wire
 from run import test
@@ -60,14 +59,7 @@ class Site:
         self.key_made = time.monotonic()
 
     def follow(self, finding, start, *more, **values):
-        """Runs the command in its next step that begins so. values: for its placeholders."""
-        line = re.search(f"`({start}.*?)`", finding["next"])[1]
-        program, *words = (str(values.get(word, word)) for word in shlex.split(line))
-        user = "a" if program == "nats" else "sys"
-        login = {"NATS_URL": self.n1.url, "NATS_USER": user, "NATS_PASSWORD": user, "HOME": self.folder}
-        words = [ROOT / ".deps/nats", f"--timeout={HANG_S}s", *words] if program == "nats" else [self.n1.binary, *words]
-        done = subprocess.run([*words, *more], env=os.environ | login, capture_output=True, text=True, timeout=HANG_S)
-        assert done.returncode == 0, done
+        follow(self.n1, self.folder, finding, start, *more, **values)
 
     @contextlib.contextmanager
     def configured(self, old, new):
@@ -190,6 +182,15 @@ def a_mirror_loses_its_origin(site):
     lead_from(site.wire, "S", "n2"), lead_from(site.wire, "S", "n3")  # sooner than a missed heartbeat
     site.follow((yield "mirror_stopped", "mirror A > S has stopped"), "nats stream edit", "--force")
     ask(site.wire, "STREAM.DELETE.ORIGIN")
+
+
+@row
+def a_consumer_has_no_worker(site):
+    create_filled(site.wire, "S", 3)
+    lead_from(site.wire, "S", "n3")
+    config = {"durable_name": "W", "ack_policy": "explicit", "metadata": {"holdwater.stuck_after": "1ms"}}
+    ask(site.wire, "CONSUMER.CREATE.S.W", {"stream_name": "S", "config": config})
+    site.follow((yield "consumer_overdue", "no worker asks for its 10 messages"), "nats consumer rm", "--force")
 
 
 @row

@@ -130,6 +130,13 @@ void findings_add(Findings *findings, FindingKind kind, Slice server, Slice text
         add_draft(findings, draft, server);
 }
 
+bool findings_count_if_full(Findings *findings, FindingKind kind) {
+    if (findings->counts[kind] < OF_KIND_MAX)
+        return false;
+    findings->counts[kind]++;
+    return true;
+}
+
 static int by_name(const void *a, const void *b) {
     return slice_compare(*(const Slice *)a, *(const Slice *)b);
 }

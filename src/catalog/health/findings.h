@@ -7,6 +7,7 @@
 
 #include "base/arena.h"
 #include "base/buf.h"
+#include "base/status.h"
 #include "base/vec.h"
 
 /* The values of these two are on the wire. */
@@ -58,6 +59,8 @@ const char *findings_format_word(Findings *findings, Slice word);
  * finding only gets the further server, which may be empty. Beyond 16 texts of a kind, one more
  * finding counts the rest. */
 void findings_add(Findings *findings, FindingKind kind, Slice server, Slice text, Slice next);
+/* True: the list has enough of that kind, so this has counted one more in place of findings_add. */
+MUST_CHECK bool findings_count_if_full(Findings *findings, FindingKind kind);
 /* The worst first. Nothing may be added afterwards. */
 void findings_finish(Findings *findings);
 void findings_done(Findings *findings);

@@ -3,6 +3,7 @@
 #include "catalog/catalog.h"
 #include "catalog/health/archive_watch.h"
 #include "catalog/health/health.h"
+#include "catalog/health/progress_text.h"
 #include "catalog/keys/key_cache.h"
 #include "catalog/meta/membership.h"
 #include "journal/maintenance/scrubber.h"
@@ -107,14 +108,37 @@ static void add_stopped_mirror(OwnCheck *check, const Stream *stream) {
                  findings_format_word(&check->findings, stream_name(stream))));
 }
 
-/* Only its leader reports on a stream. */
+static void add_stuck_consumer(void *cookie, const ConsumerProgress *progress) {
+    OwnCheck *check = cookie;
+    const FindingKind kind =
+        progress->has_limit ? FINDING_CONSUMER_OVERDUE : FINDING_CONSUMER_STUCK;
+    Buf text = {0}, next = {0};
+
+    if (findings_count_if_full(&check->findings, kind))
+        return;
+    buf_printf(&text, "consumer %.*s > %.*s > %.*s has been stuck for ",
+               SLICE_ARG(account_name(progress->stream->account)),
+               SLICE_ARG(stream_name(progress->stream)), SLICE_ARG(progress->name));
+    uptime_write(&text, (int64_t)progress->waited_ns);
+    buf_append_lit(&text, ": ");
+    progress_write_cause(&text, progress);
+    progress_write_remedy(&next, progress);
+    own_check_add(check, kind, buf_slice(&text), buf_slice(&next));
+    buf_done(&text);
+    buf_done(&next);
+}
+
+/* Only its leader reports on a stream, but a follower may serve some of its consumers. */
 static void check_streams(OwnCheck *check, const JetStream *js) {
     uint64_t group;
     void *value;
 
     for (size_t at = 0; map64_next(&js->streams, &at, &group, &value);) {
         const Stream *stream = value;
-        if (!stream->is_started || stream->is_hidden)
+        if (stream->is_hidden)
+            continue;
+        check->consumers += consumers_each_stuck(stream, add_stuck_consumer, check);
+        if (!stream->is_started)
             continue;
         own_check_stream_limits(check, stream);
         if (sources_has_stopped_mirror(stream))

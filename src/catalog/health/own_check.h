@@ -1,6 +1,6 @@
 /* OwnCheck: the findings that only the server itself can make, such as a disk that fills. It begins
  * on the main worker and visits each of the others. That takes time in proportion to the streams
- * of this server. */
+ * of this server, and to its consumers that have work. */
 #pragma once
 
 #include "catalog/health/findings.h"
@@ -42,6 +42,7 @@ typedef struct OwnCheck {
     Findings findings;
     OwnFacts facts;
     uint64_t volume_free; /* the source sets it, with facts.use.disk_size */
+    size_t consumers;     /* that it has looked at */
 } OwnCheck;
 
 /* What the layers above JetStream know. It runs on the main worker, and sets the server's name. */

@@ -7,8 +7,10 @@
 
 /* A longer lag is a fault, and so is any lag for this time after a server has returned. */
 #define BRIEF_LAG_NS ((uint64_t)10 * NS_PER_S)
-/* A check reads all streams, so each adds to the wait for the next one. */
-#define WAIT_PER_STREAM_NS ((uint64_t)NS_PER_MS / 4)
+/* A check reads all streams and the consumers with work, so each adds to the wait for the next one.
+ */
+#define WAIT_PER_STREAM_NS   ((uint64_t)NS_PER_MS / 4)
+#define WAIT_PER_CONSUMER_NS ((uint64_t)NS_PER_MS / 10)
 
 typedef struct LagStart {
     uint32_t group;
@@ -21,6 +23,7 @@ struct OwnReport {
     Buf bytes;
     uint64_t begun, taken; /* numbers of checks: the last one, and the one that bytes is from */
     uint64_t begun_ns;
+    size_t consumers; /* that the last check has looked at */
     uint64_t steady_ns;
     LagStarts lags; /* by group */
 };
@@ -105,6 +108,7 @@ static void end_tour(Tour *tour) {
     findings_finish(&tour->check.findings);
     if (tour->number > report->taken) {
         report->taken = tour->number;
+        report->consumers = tour->check.consumers;
         buf_clear(&report->bytes);
         write_report(&report->bytes, &tour->check);
     }
@@ -140,7 +144,8 @@ void own_report_tick(OwnReport *report) {
     if (!report || report->taken < report->begun)
         return;
     const Catalog *catalog = report->catalog;
-    if (catalog->js->home->now_ns - report->begun_ns >= catalog->by_group.len * WAIT_PER_STREAM_NS)
+    if (catalog->js->home->now_ns - report->begun_ns >=
+        catalog->by_group.len * WAIT_PER_STREAM_NS + report->consumers * WAIT_PER_CONSUMER_NS)
         begin_tour(report, NULL);
 }
 

@@ -362,6 +362,12 @@ static ApiError refuse_unjoined(const ApiEndpoint *endpoint) {
     return error;
 }
 
+/* nats-server refuses any body for consumer info, and so does this server without its extension. */
+static bool asks_for_progress(const ApiCall *call) {
+    return call->endpoint->run == api_on_consumer_info &&
+           slice_find_slice(call->body, LIT("\"hw_progress\"")) < call->body.len;
+}
+
 /* What can be said without looking at anything: API_OK when nothing. */
 static ApiError refuse_early(const ApiPort *port, const ApiCall *call) {
     const ApiEndpoint *endpoint = call->endpoint;
@@ -377,7 +383,8 @@ static ApiError refuse_early(const ApiPort *port, const ApiCall *call) {
         return api_error(JSRequiredApiLevelErr);
     if (!port->is_enabled && !looks_first && !(endpoint->flags & API_SYSTEM))
         return api_error(JSNotEnabledForAccountErr);
-    if (endpoint->body == API_BODY_EMPTY && !json_is_empty_object(call->body))
+    if (endpoint->body == API_BODY_EMPTY && !json_is_empty_object(call->body) &&
+        !asks_for_progress(call))
         return api_error(JSNotEmptyRequestErr);
     if (endpoint->body == API_BODY_REQUIRED && json_is_empty_object(call->body))
         return api_error(JSBadRequestErr);

@@ -1,5 +1,6 @@
 /* Endpoints of consumers: create, info, list, delete, pause, unpin, reset. */
 #include "base/limits.h"
+#include "catalog/health/progress_text.h"
 #include "catalog/listings.h"
 #include "catalog/route/host_route.h"
 #include "jetstream/api/api_private.h"
@@ -163,10 +164,13 @@ static bool waits_for_numbers(Stream *stream, ApiCall *call, Consumer **consumer
 
 typedef struct PagedRequest {
     int64_t offset;
+    bool wants_progress;
 } PagedRequest;
 
 static const JsonField paged_rows[] = {
-    JSON_ROW(PagedRequest, offset, "offset", JSON_INT, .go_type = "int")};
+    JSON_ROW(PagedRequest, offset, "offset", JSON_INT, .go_type = "int"),
+    JSON_ROW(PagedRequest, wants_progress, "hw_progress", JSON_BOOL),
+};
 static const JsonSchema paged_schema = JSON_SCHEMA("JSApiConsumersRequest", paged_rows);
 
 static void list(ApiCall *call, bool is_info) {
@@ -201,6 +205,8 @@ static void list(ApiCall *call, bool is_info) {
             listing_count(call, consumer_pulls_at_most(consumers[i]) * LISTING_COST_OF_PULL);
             buf_append_char(&out, '{');
             consumer_info_write(&out, consumers[i], SHOW_CONFIG);
+            if (request.wants_progress)
+                progress_add_to_info(&out, consumers[i]);
             buf_append_char(&out, '}');
         } else {
             json_write_string(&out, consumer_name(consumers[i]));
@@ -218,10 +224,22 @@ void api_on_consumer_list(ApiCall *call) {
     list(call, true);
 }
 
-void api_on_consumer_info(ApiCall *call) {
-    Buf out;
-    Stream *stream = need_stream(call);
+typedef struct InfoRequest {
+    bool wants_progress;
+} InfoRequest;
 
+static const JsonField info_rows[] = {
+    JSON_ROW(InfoRequest, wants_progress, "hw_progress", JSON_BOOL)};
+static const JsonSchema info_schema = JSON_SCHEMA("JSApiConsumerInfoRequest", info_rows);
+
+void api_on_consumer_info(ApiCall *call) {
+    InfoRequest request = {0};
+    Buf out;
+
+    if (!json_is_empty_object(call->body) &&
+        !api_read_body(call, &info_schema, JSON_STRICT, &request))
+        return;
+    Stream *stream = need_stream(call);
     if (!stream)
         return;
     Consumer *consumer = consumer_set_find(set_of(stream, call), call->consumer);
@@ -242,6 +260,8 @@ void api_on_consumer_info(ApiCall *call) {
                         consumer_owner_is_asking(consumer, call)
                             ? SHOW_CONFIG_TO_OWNER
                             : SHOW_CONFIG_WITH_DYNAMIC_METADATA);
+    if (request.wants_progress)
+        progress_add_to_info(&out, consumer);
     if (is_long)
         listing_count(call, out.len / LISTING_BYTES_PER_COST + pulls * LISTING_COST_OF_PULL);
     api_finish(call, &out);

@@ -11,6 +11,7 @@
 #include "stream/config/pattern_clash.h"
 #include "stream/config/s3_metadata.h"
 #include "stream/config/settings.h"
+#include "stream/config/stuck_after.h"
 
 /* nats-server's defaults and checks in nats-server's order, since the first one that fails is
  * what the client sees. */
@@ -387,6 +388,9 @@ static ApiError check_rest(Check *check) {
         metadata_bytes += config->metadata[i].key.len + config->metadata[i].value.len;
     if (metadata_bytes > LIMIT_METADATA_BYTES)
         return api_error_with(check->arena, JSConsumerMetadataLengthErrF, LIT("128KB"));
+    if (stuck_after_ns(config->metadata, config->metadata_count) < 0)
+        return api_error_with(check->arena, JSConsumerInvalidPolicyErrF,
+                              LIT("consumer " STUCK_AFTER_FORM));
     return API_OK;
 }
 

@@ -22,6 +22,7 @@ jetstream_sources += files(
   'source_config_check.c',
   'stream_config.c',
   'stream_config_check.c',
+  'stuck_after.c',
   'versioning.c',
   'zones.c',
 )

@@ -10,6 +10,7 @@
 #include "stream/config/sequence_jump.h"
 #include "stream/config/settings.h"
 #include "stream/config/stream_config_private.h"
+#include "stream/config/stuck_after.h"
 
 /* nats-server's checks in nats-server's order, since the first one that fails is what the client
  * sees. */
@@ -49,6 +50,8 @@ static ApiError check_names(Check *check) {
     for (size_t i = 0; i < sizeof flags / sizeof flags[0]; i++)
         if (!setting_is_valid_flag(config, slice_of_text(flags[i])))
             return INVALID("stream metadata %s must be true or false", flags[i]);
+    if (stuck_after_ns(config->metadata, config->metadata_count) < 0)
+        return INVALID("stream %s", STUCK_AFTER_FORM);
     return API_OK;
 }
 

@@ -509,6 +509,7 @@ static void on_counted(void *consumer) {
 static void recount_in_steps(Consumer *consumer) {
     listing_end(consumer);
     consumer_stop_search(consumer);
+    consumer_restart_progress(consumer);
     consumer->is_counting = true;
     consumer->num_pending = UINT32_MAX;
     consumer_keep_search(consumer, start_search_recount(consumer, on_counted));
@@ -522,6 +523,7 @@ void consumer_start(Consumer *consumer, bool may_search) {
     consumer->is_started = true;
     consumer->may_lack_deliveries = false;
     consumer_settle_pending(consumer);
+    consumer_restart_progress(consumer);
     if (may_search)
         recount_in_steps(consumer);
     else

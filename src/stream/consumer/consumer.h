@@ -43,6 +43,7 @@ typedef struct Acks {
     size_t redelivered;   /* pending entries with more than one delivery */
     uint64_t acking_all;  /* ack all: entries up to here were flagged PENDING_ACKING */
     uint64_t acking_dseq; /* ack all: the consumer sequence of the last logged ack */
+    uint64_t given_up_ns; /* mono: max_delivered has not been empty since */
 } Acks;
 
 /* last_per_subject: what lay in the stream at the start. */
@@ -105,6 +106,9 @@ struct Consumer {
     uint64_t offered_seq, removed_seq;
     SeqPair delivered, floor;
     int64_t delivered_at_ns, acked_at_ns; /* wall; 0 = never since the start */
+    /* These are mono, and tell whether it is stuck (consumer_progress.h). */
+    uint64_t progress_ns; /* of the last ack or +WPI, or of a delivery while nothing was open */
+    uint64_t ready_ns;    /* of the last delivery, or when it last had nothing ready */
     uint8_t ack_policy;
     bool is_started : 1;
     bool is_logged : 1;
@@ -278,6 +282,17 @@ static inline bool consumer_tracks_acks(const Consumer *consumer) {
 static inline size_t consumer_pending_count(const Consumer *consumer) {
     return consumer->acks ? consumer->acks->pending.count : 0;
 }
+/* max_ack_pending: messages whose ack is on its way to the disk do not count. */
+static inline bool consumer_is_at_ack_limit(const Consumer *consumer) {
+    int64_t max = consumer_config(consumer)->max_ack_pending;
+    return max > 0 && consumer->acks && consumer_tracks_acks(consumer) &&
+           consumer->acks->pending.count - consumer->acks->acking >= (size_t)max;
+}
+/* A worker that asked now would get a message. */
+static inline bool consumer_has_ready(const Consumer *consumer) {
+    return (consumer->acks && consumer->acks->queued > 0) ||
+           (consumer->num_pending > 0 && !consumer_is_at_ack_limit(consumer));
+}
 /* The ack floor as clients see it. Acks from before a failover can take the consumer sequence
  * beyond the deliveries (consumer_ack.c). */
 static inline SeqPair consumer_shown_floor(const Consumer *consumer) {
@@ -397,6 +412,10 @@ void consumer_pump_after_input(Consumer *consumer);
  * sends it soon. */
 bool consumer_offer(Consumer *consumer, const StoredMsg *msg, bool may_send_now);
 void consumer_on_fetched(Wait *wait, WaitEnd end);
+
+/* consumer_progress.c */
+/* Its workers get their whole time again before it counts as stuck. */
+void consumer_restart_progress(Consumer *consumer);
 
 /* consumer_deliver.c */
 /* "$JS.ACK.<domain>.<account>.<stream>.<name>." */

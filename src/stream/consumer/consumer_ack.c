@@ -32,6 +32,17 @@ static void unqueue(Acks *acks, PendingEntry *entry) {
     entry->flags &= ~(uint32_t)PENDING_QUEUED;
 }
 
+static void note_progress(Consumer *consumer) {
+    if (consumer->is_started)
+        consumer->progress_ns = consumer->home->now_ns;
+}
+
+/* This comes before a change that may give it a message to deliver. */
+static void note_unready(Consumer *consumer) {
+    if (consumer->is_started && !consumer_has_ready(consumer))
+        consumer->ready_ns = consumer->home->now_ns;
+}
+
 /* Removes an entry for good; keeps the counters. */
 static void consumer_forget(Consumer *consumer, PendingEntry *entry) {
     Acks *acks = consumer->acks;
@@ -50,6 +61,7 @@ void consumer_queue(Consumer *consumer, PendingEntry *entry) {
     entry->flags |= delayed;
     if (entry->flags & (PENDING_QUEUED | PENDING_ACKING))
         return;
+    note_unready(consumer);
     entry->flags |= PENDING_QUEUED;
     acks->queued++;
     seq_queue_push(&acks->queue, entry->sseq);
@@ -72,6 +84,9 @@ void consumer_apply_max_delivered(Consumer *consumer, uint64_t sseq) {
     PendingEntry *entry = find_pending(consumer, sseq);
     if (entry == NULL)
         return;
+    note_unready(consumer);
+    if (consumer->is_started && consumer->acks->max_delivered.len == 0)
+        consumer->acks->given_up_ns = consumer->home->now_ns;
     max_delivered_add(&consumer->acks->max_delivered, entry->sseq, entry->dseq);
     consumer_forget(consumer, entry);
 }
@@ -117,6 +132,7 @@ static bool take_out(Consumer *consumer, uint64_t sseq, uint64_t *out_dseq) {
 bool consumer_drop_removed(Consumer *consumer, uint64_t sseq) {
     consumer_will_change(consumer);
     uint64_t dseq;
+    note_unready(consumer);
     if (!take_out(consumer, sseq, &dseq))
         return false;
     if (consumer->is_started)
@@ -142,6 +158,7 @@ void consumer_apply_ack(Consumer *consumer, uint64_t dseq, uint64_t sseq) {
     if (!take_out(consumer, sseq, &first_dseq))
         return;
     consumer->acked_at_ns = consumer->set->wall_ns;
+    note_progress(consumer);
     move_floor(consumer, first_dseq, sseq);
     consumed(consumer, sseq);
 }
@@ -152,6 +169,7 @@ void consumer_apply_ack_all(Consumer *consumer, uint64_t dseq, uint64_t sseq) {
     consumer_will_change(consumer);
     consumer->floor = (SeqPair){dseq, sseq};
     consumer->acked_at_ns = consumer->set->wall_ns;
+    note_progress(consumer);
     Acks *acks = consumer->acks;
     if (acks == NULL)
         return;
@@ -176,6 +194,7 @@ static void flag_acking(Consumer *consumer, PendingEntry *entry) {
     if (entry->flags & PENDING_ACKING)
         return;
     unqueue(acks, entry);
+    note_progress(consumer);
     entry->flags |= PENDING_ACKING;
     acks->acking++;
 }
@@ -349,6 +368,7 @@ static void progress(Consumer *consumer, const AckTokens *tokens) {
     PendingEntry *entry = find_pending(consumer, tokens->sseq);
     if (entry == NULL || entry->flags & (PENDING_ACKING | PENDING_QUEUED))
         return;
+    note_progress(consumer);
     consumer_begin_ack_wait(consumer, entry);
     consumer_log_op(consumer, DELTA_REDELIVERED, consumer->delivered.dseq, entry->sseq,
                     entry->deliveries);

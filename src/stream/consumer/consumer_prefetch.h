@@ -13,7 +13,7 @@ __attribute__((always_inline)) static inline void consumer_prefetch(const Consum
         return;
     __builtin_prefetch(consumer);
     __builtin_prefetch(&consumer->next_seq);
-    __builtin_prefetch(&consumer->acked_at_ns);
+    __builtin_prefetch(&consumer->ready_ns);
     __builtin_prefetch(&consumer->behind);
     __builtin_prefetch(&consumer->initial);
 }

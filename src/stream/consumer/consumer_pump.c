@@ -80,11 +80,12 @@ static bool may_send(Consumer *consumer) {
            (!unsent_delays(consumer) || unsent_has_room(consumer));
 }
 
-/* max_ack_pending: messages whose ack is on its way to the disk do not count. */
-static bool is_stalled(const Consumer *consumer) {
-    int64_t max = consumer_config(consumer)->max_ack_pending;
-    return max > 0 && consumer->acks && consumer_tracks_acks(consumer) &&
-           consumer->acks->pending.count - consumer->acks->acking >= (size_t)max;
+/* A message awaits its ack, or was given up after the last one. */
+static bool has_open_work(const Consumer *consumer) {
+    const Acks *acks = consumer->acks;
+    return acks && (acks->pending.count > 0 ||
+                    (acks->max_delivered.len > 0 &&
+                     max_delivered_above(&acks->max_delivered, consumer->floor.sseq)));
 }
 
 /* How often the message has left, or is about to. */
@@ -98,12 +99,17 @@ static void note_delivered(Consumer *consumer, const StoredMsg *msg, PendingEntr
     const uint32_t unsent = unsent_delays(consumer) ? PENDING_UNSENT : 0;
     uint64_t dseq = ++consumer->delivered.dseq;
     consumer->delivered_at_ns = consumer->set->wall_ns;
+    consumer->ready_ns = consumer->home->now_ns;
     if (entry) {
         Acks *acks = consumer->acks;
         if (entry->flags & PENDING_QUEUED)
             acks->queued--;
         if (!(entry->flags & PENDING_TAKEN_BACK) && ++entry->deliveries == 2)
             acks->redelivered++;
+        if (entry->flags & PENDING_DELAYED)
+            entry->flags |= PENDING_AFTER_DELAY;
+        else if (!(entry->flags & PENDING_TAKEN_BACK))
+            entry->flags &= ~(uint32_t)PENDING_AFTER_DELAY;
         entry->flags = (entry->flags & ~(uint32_t)(PENDING_QUEUED | PENDING_TAKEN_BACK)) | unsent;
         consumer_begin_ack_wait(consumer, entry);
         consumer_log_op(consumer, DELTA_REDELIVERED, dseq, msg->seq, entry->deliveries);
@@ -119,6 +125,8 @@ static void note_delivered(Consumer *consumer, const StoredMsg *msg, PendingEntr
             consumer_log_op(consumer, DELTA_POSITION, dseq, msg->seq, 0);
         return;
     }
+    if (!has_open_work(consumer))
+        consumer->progress_ns = consumer->home->now_ns;
     int64_t wait_ns = consumer_ack_wait(consumer, 1);
     uint64_t due_ns = wait_ns > 0 ? consumer->home->now_ns + (uint64_t)wait_ns : 0;
     pending_add(&consumer_need_acks(consumer)->pending, msg->seq, dseq, 1, due_ns)->flags |= unsent;
@@ -380,7 +388,8 @@ static bool pump_one(Consumer *consumer, size_t *bytes, bool *is_empty) {
     PendingEntry *entry = NULL;
     Status status = next_again(consumer, &msg, &entry);
     if (status == ERR_NOT_FOUND) {
-        if (consumer->num_pending > 0 && (is_stalled(consumer) || consumer_memory_stalls(consumer)))
+        if (consumer->num_pending > 0 &&
+            (consumer_is_at_ack_limit(consumer) || consumer_memory_stalls(consumer)))
             return false;
         status = next_new(consumer, &msg);
         if (status == OK && look_ahead(consumer, msg.seq) == ERR_AGAIN) {
@@ -469,8 +478,11 @@ static bool try_to_send(Consumer *consumer, const StoredMsg *msg) {
 bool consumer_offer(Consumer *consumer, const StoredMsg *msg, bool may_send_now) {
     /* num_pending leaves out damaged messages, and a repair may bring one before this one. */
     bool may_be_behind = consumer_stream(consumer)->may_be_repaired;
-    bool is_next = consumer->num_pending == 1 && consumer->initial == NULL && !may_be_behind &&
-                   (consumer->acks == NULL || consumer->acks->queued == 0);
+    bool is_only =
+        consumer->num_pending == 1 && (consumer->acks == NULL || consumer->acks->queued == 0);
+    bool is_next = is_only && consumer->initial == NULL && !may_be_behind;
+    if (is_only)
+        consumer->ready_ns = consumer->home->now_ns;
     if (msg->is_unread || may_be_behind) {
         if (is_next)
             consumer->next_seq = msg->seq;
@@ -490,7 +502,7 @@ bool consumer_offer(Consumer *consumer, const StoredMsg *msg, bool may_send_now)
         consumer_pump_soon(consumer);
     } else if (!may_send_now) {
         defer(consumer);
-    } else if (!is_stalled(consumer) && !consumer_memory_stalls(consumer)) {
+    } else if (!consumer_is_at_ack_limit(consumer) && !consumer_memory_stalls(consumer)) {
         has_tried = try_to_send(consumer, msg);
     }
     consumer_note_lagging(consumer);

@@ -194,6 +194,7 @@ void consumer_set_serve(ConsumerSet *set, bool is_served) {
         if (!is_served)
             continue;
         consumer_note_work(consumer, consumer->home->now_ns); /* its threshold begins again */
+        consumer_restart_progress(consumer);
         consumer_pump_soon(consumer);
     }
 }

@@ -18,6 +18,8 @@ void consumer_arm(Consumer *consumer, uint64_t due_ns) {
 void consumer_refresh_pause(Consumer *consumer) {
     const ConsumerConfig *config = consumer_config(consumer);
     int64_t now_ns = jetstream_now_ns(consumer_stream(consumer)->js);
+    if (consumer->is_paused)
+        consumer_restart_progress(consumer);
     consumer->is_paused = config->has_pause_until && config->pause_until_ns > now_ns;
     if (consumer->is_paused)
         consumer_arm(consumer,

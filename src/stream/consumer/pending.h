@@ -14,12 +14,13 @@
 #include <stdint.h>
 
 enum {
-    PENDING_HOLE = 1,        /* removed */
-    PENDING_QUEUED = 2,      /* waits in the redelivery queue */
-    PENDING_ACKING = 4,      /* its ack is on the way to the disk: not redelivered meanwhile */
-    PENDING_DELAYED = 8,     /* a client chose the deadline */
-    PENDING_UNSENT = 16,     /* its delivery has yet to leave (unsent.h) */
-    PENDING_TAKEN_BACK = 32, /* its delivery never left, so the next one has the same count */
+    PENDING_HOLE = 1,         /* removed */
+    PENDING_QUEUED = 2,       /* waits in the redelivery queue */
+    PENDING_ACKING = 4,       /* its ack is on the way to the disk: not redelivered meanwhile */
+    PENDING_DELAYED = 8,      /* a client chose the deadline */
+    PENDING_UNSENT = 16,      /* its delivery has yet to leave (unsent.h) */
+    PENDING_TAKEN_BACK = 32,  /* its delivery never left, so the next one has the same count */
+    PENDING_AFTER_DELAY = 64, /* its last delivery followed a NAK's delay */
 };
 
 typedef struct PendingEntry {

@@ -4,10 +4,12 @@ import collections
 import json
 import os
 import re
+import shlex
 import subprocess
 import urllib.request
 
 from lib.cluster.rig import ask, store
+from lib.paths import ROOT
 from lib.runner import Skip
 from lib.server import HANG_S, until
 
@@ -106,6 +108,18 @@ def counted(server):
         series = re.findall(r'(?m)^holdwater_findings{.*kind="(\w+)",severity="\w+"} (\d+)$', page.read().decode())
     assert series
     return {kind: int(count) for kind, count in series if count != "0"}
+
+
+def follow(server, home, finding, start, *more, **values):
+    """Runs the command in its next step that begins so, and returns the output. values: for its placeholders."""
+    line = re.search(f"`({start}.*?)`", finding["next"])[1]
+    program, *words = (str(values.get(word, word)) for word in shlex.split(line))
+    user = "a" if program == "nats" else "sys"
+    login = {"NATS_URL": server.url, "NATS_USER": user, "NATS_PASSWORD": user, "HOME": home}
+    words = [ROOT / ".deps/nats", f"--timeout={HANG_S}s", *words] if program == "nats" else [server.binary, *words]
+    done = subprocess.run([*words, *more], env=os.environ | login, capture_output=True, text=True, timeout=HANG_S)
+    assert done.returncode == 0, done
+    return done.stdout
 
 
 def until_found(context, server, kind, text):
