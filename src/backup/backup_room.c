@@ -29,14 +29,6 @@ enum {
     ACTIVE_S = 24 * 3600,
 };
 
-static uint64_t least(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
-
-static uint64_t most(uint64_t a, uint64_t b) {
-    return a > b ? a : b;
-}
-
 /* With less, the log gives up its spares and cleans without pauses. The forecast (forecast.h) is
  * only known to the running store, and is about as large as the files that it would replace. */
 static uint64_t needed_by_store(uint64_t log_bytes, uint64_t state_bytes, uint64_t free_bytes) {

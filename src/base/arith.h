@@ -3,6 +3,14 @@
 
 #include <stdint.h>
 
+static inline uint64_t least(uint64_t a, uint64_t b) {
+    return a < b ? a : b;
+}
+
+static inline uint64_t most(uint64_t a, uint64_t b) {
+    return a > b ? a : b;
+}
+
 static inline uint64_t minus_or_zero(uint64_t from, uint64_t what) {
     return from > what ? from - what : 0;
 }

@@ -1,5 +1,7 @@
 #include "base/near_name.h"
 
+#include "base/arith.h"
+
 #include <string.h>
 
 enum { NAME_BYTES_MAX = 48 };
@@ -12,10 +14,6 @@ static size_t plain_form(Slice name, char out[NAME_BYTES_MAX]) {
             out[len++] =
                 name.ptr[i] >= 'A' && name.ptr[i] <= 'Z' ? (char)(name.ptr[i] | 0x20) : name.ptr[i];
     return len;
-}
-
-static unsigned least(unsigned a, unsigned b) {
-    return a < b ? a : b;
 }
 
 /* Letters to add, drop, change or swap with their neighbour. */
@@ -31,9 +29,9 @@ static unsigned distance_of(Slice a, Slice b) {
         now[0] = i;
         for (unsigned j = 1; j <= y_len; j++) {
             unsigned changed = last[j - 1] + (x[i - 1] != y[j - 1]);
-            now[j] = least(changed, least(last[j], now[j - 1]) + 1);
+            now[j] = (unsigned)least(changed, least(last[j], now[j - 1]) + 1);
             if (i > 1 && j > 1 && x[i - 1] == y[j - 2] && x[i - 2] == y[j - 1])
-                now[j] = least(now[j], before[j - 2] + 1);
+                now[j] = (unsigned)least(now[j], before[j - 2] + 1);
         }
         unsigned *free_row = before;
         before = last;

@@ -26,14 +26,6 @@ enum {
     SATURATED_PERIODS = 6,
 };
 
-static uint64_t larger(uint64_t a, uint64_t b) {
-    return a > b ? a : b;
-}
-
-static uint64_t smaller(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
-
 BulkRate bulk_rate_initial(void) {
     return (BulkRate){.bytes_per_s = FIRST_BYTES_PER_S,
                       .good_bytes_per_s = FIRST_BYTES_PER_S,
@@ -53,19 +45,19 @@ static bool is_late(const BulkRate *rate) {
 /* Any disk is late now and then, so only the second time ends the rise. A throttle lets the rate
  * exceed its limit for a while, and what the disk has reached is nearer to that limit. */
 static void on_late(BulkRate *rate, uint64_t reached) {
-    const uint64_t floor = larger(rate->good_bytes_per_s / 2, BYTES_PER_S_MIN);
+    const uint64_t floor = most(rate->good_bytes_per_s / 2, BYTES_PER_S_MIN);
 
     if (rate->bytes_per_s <= floor) {
-        rate->tolerance_ns = smaller(rate->period.slowest_ns, 4 * rate->tolerance_ns);
-        rate->tolerance_ns = smaller(rate->tolerance_ns + rate->tolerance_ns / 2, TOLERANCE_NS_MAX);
+        rate->tolerance_ns = least(rate->period.slowest_ns, 4 * rate->tolerance_ns);
+        rate->tolerance_ns = least(rate->tolerance_ns + rate->tolerance_ns / 2, TOLERANCE_NS_MAX);
         rate->rises = RISES_MAX;
         return;
     }
     if (rate->watched > 0) {
-        rate->bytes_per_s = smaller(rate->bytes_per_s, reached);
+        rate->bytes_per_s = least(rate->bytes_per_s, reached);
         rate->rises = 0;
     }
-    rate->bytes_per_s = larger(rate->bytes_per_s - rate->bytes_per_s / 8, floor);
+    rate->bytes_per_s = most(rate->bytes_per_s - rate->bytes_per_s / 8, floor);
     rate->watched = WATCHED_PERIODS;
 }
 
@@ -78,22 +70,22 @@ static void on_prompt(BulkRate *rate, uint64_t reached) {
     }
     if (!rate->period.has_waited || reached < rate->bytes_per_s / 2)
         return; /* the rate has not been tried */
-    rate->good_bytes_per_s = larger(good - good / 1024, reached);
+    rate->good_bytes_per_s = most(good - good / 1024, reached);
     rate->rises += rate->rises < RISES_MAX;
     rate->bytes_per_s += rate->bytes_per_s / RISE_PARTS * rate->rises * rate->rises;
 }
 
 static void on_slower_disk(BulkRate *rate) {
-    rate->bytes_per_s = larger(rate->bytes_per_s / 4 * 3, BYTES_PER_S_MIN);
+    rate->bytes_per_s = most(rate->bytes_per_s / 4 * 3, BYTES_PER_S_MIN);
     rate->good_bytes_per_s = rate->bytes_per_s;
-    rate->tolerance_ns = larger(rate->tolerance_ns / 2, TOLERANCE_NS_MIN);
+    rate->tolerance_ns = most(rate->tolerance_ns / 2, TOLERANCE_NS_MIN);
 }
 
 /* Each period weighs half as much as the next one. */
 static uint64_t note_reached(BulkRate *rate, uint64_t passed_ns) {
     rate->recent_bytes = rate->recent_bytes / 2 + rate->period.bytes;
-    rate->recent_ns = rate->recent_ns / 2 + smaller(passed_ns, PERIOD_NS_MAX);
-    return rate->recent_bytes * 1000 / larger(rate->recent_ns / NS_PER_MS, 1);
+    rate->recent_ns = rate->recent_ns / 2 + least(passed_ns, PERIOD_NS_MAX);
+    return rate->recent_bytes * 1000 / most(rate->recent_ns / NS_PER_MS, 1);
 }
 
 static void decide(BulkRate *rate, uint64_t passed_ns) {
@@ -105,7 +97,7 @@ static void decide(BulkRate *rate, uint64_t passed_ns) {
     else
         rate->saturated -= rate->saturated > 0;
     if (!period->is_shared) /* a throttle may allow twice its rate for a moment */
-        rate->bytes_per_s = larger(rate->bytes_per_s, reached / 3);
+        rate->bytes_per_s = most(rate->bytes_per_s, reached / 3);
     else if (rate->saturated == SATURATED_PERIODS && reached < rate->bytes_per_s)
         on_slower_disk(rate);
     else if (is_late(rate))
@@ -124,13 +116,13 @@ static void end_period_if_due(BulkRate *rate, uint64_t now_ns) {
         rate->base_ns = least_nonzero(period->fastest_ns, rate->base_ns + rate->base_ns / 8);
     if (period->bytes >= LITTLE_BYTES)
         decide(rate, passed_ns);
-    rate->tolerance_ns = larger(rate->tolerance_ns - rate->tolerance_ns / 128, TOLERANCE_NS_MIN);
+    rate->tolerance_ns = most(rate->tolerance_ns - rate->tolerance_ns / 128, TOLERANCE_NS_MIN);
     rate->cpu_wait_ns = rate->cpu_wait_ns / 8 * 7;
     rate->period = (BulkPeriod){.began_ns = now_ns};
 }
 
 void bulk_rate_observe(BulkRate *rate, uint64_t now_ns, uint64_t bytes, uint64_t took_ns) {
-    rate->period.slowest_ns = larger(rate->period.slowest_ns, took_ns);
+    rate->period.slowest_ns = most(rate->period.slowest_ns, took_ns);
     if (bytes < LITTLE_BYTES)
         rate->period.fastest_ns = least_nonzero(rate->period.fastest_ns, took_ns);
     end_period_if_due(rate, now_ns);
@@ -139,7 +131,7 @@ void bulk_rate_observe(BulkRate *rate, uint64_t now_ns, uint64_t bytes, uint64_t
 /* A smaller sum consists of short waits, which make no request late. */
 void bulk_rate_observe_cpu(BulkRate *rate, uint64_t waited_ns, uint64_t passed_ns) {
     if (waited_ns > passed_ns / 3)
-        rate->cpu_wait_ns = larger(rate->cpu_wait_ns, smaller(waited_ns, TOLERANCE_NS_MAX));
+        rate->cpu_wait_ns = most(rate->cpu_wait_ns, least(waited_ns, TOLERANCE_NS_MAX));
 }
 
 uint64_t bulk_rate_charge(BulkRate *rate, uint64_t now_ns, uint64_t bytes, bool is_shared) {
@@ -149,8 +141,8 @@ uint64_t bulk_rate_charge(BulkRate *rate, uint64_t now_ns, uint64_t bytes, bool 
         return 0;
     /* A job that wakes late may make up for it, as far as that delays nobody too much. */
     const uint64_t from_ns =
-        larger(rate->paid_ns, minus_or_zero(now_ns, usual_ns(rate) + rate->tolerance_ns / 2));
-    rate->paid_ns = smaller(from_ns + bytes * NS_PER_S / rate->bytes_per_s, now_ns + WAIT_NS_MAX);
+        most(rate->paid_ns, minus_or_zero(now_ns, usual_ns(rate) + rate->tolerance_ns / 2));
+    rate->paid_ns = least(from_ns + bytes * NS_PER_S / rate->bytes_per_s, now_ns + WAIT_NS_MAX);
     rate->period.is_shared = true;
     if (rate->paid_ns <= now_ns)
         return 0;
@@ -161,5 +153,5 @@ uint64_t bulk_rate_charge(BulkRate *rate, uint64_t now_ns, uint64_t bytes, bool 
 uint64_t bulk_rate_queue_bytes(const BulkRate *rate) {
     const uint64_t lasts_us = (2 * usual_ns(rate) + REFILL_NS) / NS_PER_US;
     const uint64_t bytes = rate->bytes_per_s / 1000 * lasts_us / 1000;
-    return larger(DISK_QUEUE_BYTES_MIN, smaller(bytes, DISK_QUEUE_BYTES_MAX));
+    return most(DISK_QUEUE_BYTES_MIN, least(bytes, DISK_QUEUE_BYTES_MAX));
 }

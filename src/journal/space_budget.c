@@ -24,14 +24,6 @@ enum {
     WINDOW_AHEAD = 256 * MIB,
 };
 
-static uint64_t least(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
-
-static uint64_t most(uint64_t a, uint64_t b) {
-    return a > b ? a : b;
-}
-
 static uint64_t step_for(uint64_t capacity) {
     return most(least(capacity / SMALL_STEPS, SMALL_STEP_MAX), least(capacity / STEPS, STEP_MAX));
 }

@@ -1,5 +1,6 @@
 #include "front/s3/s3_admission.h"
 
+#include "base/arith.h"
 #include "front/s3/s3_connection_private.h"
 #include "front/s3/s3_service.h"
 #include "io/atomic_count.h"
@@ -29,10 +30,6 @@ typedef enum Share { SHARE_UPLOAD = 6, SHARE_DOWNLOAD = 7, SHARE_ALL = 8 } Share
 /* These count for the whole server: all connections, and those that are admitted without a
  * login. */
 static AtomicCount connections, anonymous_requests;
-
-static size_t larger(size_t a, size_t b) {
-    return a > b ? a : b;
-}
 
 /* ---- counting ---- */
 
@@ -90,9 +87,9 @@ static size_t measure(S3Connection *connection, size_t input_bytes) {
     const S3Parser *parser = &CONTAINER_OF(connection, Connection, base)->parser;
     const Conn *conn = &connection->conn;
     const S3Usage *usage = &connection->usage;
-    const size_t output_bytes = larger(2 * conn->pending_bytes, usage->shared_bytes);
+    const size_t output_bytes = most(2 * conn->pending_bytes, usage->shared_bytes);
     size_t bytes = CONNECTION_BYTES + s3_parser_size(parser) +
-                   larger(usage->reserved_bytes, input_bytes + output_bytes);
+                   most(usage->reserved_bytes, input_bytes + output_bytes);
     if (conn->codec)
         bytes += conn->codec->is_opening ? TLS_HANDSHAKE_BYTES : TLS_BYTES;
     if (connection->request) {
@@ -119,8 +116,8 @@ static void give_way(S3Connection *connection) {
 /* The kind that holds more gives way, so each is sure of half the room. */
 static void make_room(S3Service *service) {
     S3Waiting *known = &service->waiting, *anonymous = &service->waiting_anonymous;
-    const size_t room = larger(object_memory_size(POOL_CONNECTIONS) / (service->home->count + 1),
-                               WAITING_BYTES_MIN);
+    const size_t room =
+        most(object_memory_size(POOL_CONNECTIONS) / (service->home->count + 1), WAITING_BYTES_MIN);
     while (known->bytes + anonymous->bytes > room) {
         const S3Waiting *fuller = known->bytes > anonymous->bytes ? known : anonymous;
         give_way(CONTAINER_OF(fuller->connections.next, S3Connection, usage.link));

@@ -33,6 +33,7 @@
  * wait or to be refused, more has become dead or stale, or a merge has got more free space. */
 #pragma once
 
+#include "base/arith.h"
 #include "journal/journal_private.h"
 #include "journal/maintenance/clean_shorten.h"
 
@@ -107,10 +108,6 @@ typedef struct Look {
     uint64_t recent_share; /* of the emptiest one after the floor */
     LogSegment head;
 } Look;
-
-static inline uint64_t least(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
 
 /* --- cleaner.c --- */
 

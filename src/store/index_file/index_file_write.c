@@ -120,7 +120,7 @@ static void count_bytes(Slots *slots, LogPosition place, uint64_t bytes) {
     slots->segment_at = at;
 }
 
-static void least(const IndexFileFill *page, IndexFileSlotsHead *out_head) {
+static void find_least(const IndexFileFill *page, IndexFileSlotsHead *out_head) {
     IndexFileSlotsHead head = {.place = UINT64_MAX,
                                .time_ns = INT64_MAX,
                                .size = UINT32_MAX,
@@ -153,7 +153,7 @@ static void put_slots(IndexFileWriter *out, const IndexFileFill *page) {
     Columns columns;
     char packed[sizeof head + sizeof columns + INDEX_FILE_SLACK], *to = packed + sizeof head;
     uint64_t all[5] = {0};
-    least(page, &head);
+    find_least(page, &head);
     for (size_t i = 0; i < page->count; i++) {
         const IndexFileMessage *message = &page->messages[i];
         columns.place[i] =

@@ -21,10 +21,6 @@ enum {
     CONSUMERS_PER_COUNT = 8,
 };
 
-static uint64_t least(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
-
 /* The texts of so many subjects. Those that were not seen are taken to have the usual length. */
 static uint64_t text_bytes(const SubjectLengths *seen, uint64_t count, uint64_t usual) {
     if (count < seen->count)

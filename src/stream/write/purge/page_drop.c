@@ -1,5 +1,6 @@
 #include "stream/write/purge/page_drop.h"
 
+#include "base/arith.h"
 #include "base/mem.h"
 #include "journal/store_memory.h"
 #include "stream/index/subject_base.h"
@@ -205,10 +206,6 @@ static void drop_each(PageDrop *drop, const MsgBits *bits, PageWork *budget) {
             stream_drop(drop->stream, msg_bits_seq(bits, word, rest), false);
             *budget -= STREAM_DROP_WORK;
         }
-}
-
-static uint64_t least(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
 }
 
 /* Counters, schedules and leases depend on single messages. */
