@@ -1,5 +1,5 @@
 /* The states of a replica, and its way from a restart to STATE_NORMAL. Private to journal/.
- * docs/internals/replication.md has a diagram. */
+ * docs/internals/replication.md explains that way, under "Restarts". */
 #pragma once
 
 #include "journal/raft/catch_up.h"
