@@ -27,6 +27,7 @@ struct LargeInput {
     Conn *conn;
     size_t bytes;
     bool is_admitted;
+    uint64_t began_ns;
     size_t had_bytes; /* what conn had read of it at had_ns */
     uint64_t had_ns;
 };
@@ -34,12 +35,37 @@ struct LargeInput {
 /* This many connections wait in line, on all workers together. */
 static AtomicCount waiting_count;
 
-/* A worker that reads none may overdraw the share by one message, so that no worker starves and a
- * message may be larger than the share. */
-static bool fits(const WorkerLoop *loop, size_t bytes) {
-    const uint64_t taken = memory_share_taken(SHARE_LARGE_INPUT);
-    return !memory_share_is_short(SHARE_HELD) &&
-           taken + (list_is_empty(&loop->large_admitted) ? 0 : bytes) <= memory_share();
+static LargeInput *first_waiting(const WorkerLoop *loop) {
+    return list_is_empty(&loop->large_waiting)
+               ? NULL
+               : CONTAINER_OF(loop->large_waiting.next, LargeInput, link);
+}
+
+static void tell_of_wait(WorkerLoop *loop) {
+    const LargeInput *first = list_is_empty(&loop->large_admitted) ? first_waiting(loop) : NULL;
+    atomic_count_set(&loop->large_wait_began_ns, first ? first->began_ns : 0);
+}
+
+static bool has_another_worker_waited_longer(const Worker *home, uint64_t began_ns) {
+    for (unsigned i = 0; i < home->count; i++) {
+        const uint64_t other_ns = atomic_count_get(&home->all[i]->loop->large_wait_began_ns);
+        if (home->all[i] != home && other_ns && other_ns < began_ns)
+            return true;
+    }
+    return false;
+}
+
+/* A worker that reads none may overdraw the share by one message, so that a message may be larger
+ * than the share. Such workers take turns, or one that has just finished a message would always be
+ * ahead of those that poll. */
+static bool fits(const WorkerLoop *loop, const LargeInput *large) {
+    const uint64_t taken = memory_share_taken(SHARE_LARGE_INPUT), share = memory_share();
+
+    if (memory_share_is_short(SHARE_HELD) || taken > share)
+        return false;
+    return taken + large->bytes <= share ||
+           (list_is_empty(&loop->large_admitted) &&
+            !has_another_worker_waited_longer(loop->worker, large->began_ns));
 }
 
 static void note_progress(LargeInput *large) {
@@ -65,14 +91,12 @@ static void admit(WorkerLoop *loop, LargeInput *large) {
 }
 
 static void admit_waiting(WorkerLoop *loop) {
-    while (!list_is_empty(&loop->large_waiting)) {
-        LargeInput *first = CONTAINER_OF(loop->large_waiting.next, LargeInput, link);
-        if (!fits(loop, first->bytes))
-            return;
+    for (LargeInput *first; (first = first_waiting(loop)) != NULL && fits(loop, first);) {
         (void)atomic_count_sub(&waiting_count, 1);
         admit(loop, first);
         conn_resume_reading(first->conn, PAUSE_MEMORY);
     }
+    tell_of_wait(loop);
 }
 
 static void close_if_stalled(LargeInput *large) {
@@ -127,9 +151,9 @@ size_t conn_read_bytes_max(Conn *conn) {
         return memory_share_is_short(SHARE_UNREAD) ? CONN_SMALL_INPUT_BYTES
                                                    : LIMIT_READ_BYTES_PER_TURN;
     LargeInput *large = conn->large = mem_alloc(sizeof *large);
-    *large = (LargeInput){.conn = conn, .bytes = conn->want};
+    *large = (LargeInput){.conn = conn, .bytes = conn->want, .began_ns = conn->home->now_ns};
     link_init(&large->link);
-    if (list_is_empty(&loop->large_waiting) && fits(loop, large->bytes)) {
+    if (list_is_empty(&loop->large_waiting) && fits(loop, large)) {
         admit(loop, large);
         return LIMIT_READ_BYTES_PER_TURN;
     }
@@ -137,6 +161,7 @@ size_t conn_read_bytes_max(Conn *conn) {
     conn->kept.cap = conn->kept.len;
     list_push_back(&loop->large_waiting, &large->link);
     (void)atomic_count_add(&waiting_count, 1);
+    tell_of_wait(loop);
     conn_pause_reading(conn, PAUSE_MEMORY);
     poll_within(loop, POLL_MS);
     return 0;

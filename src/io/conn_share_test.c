@@ -190,6 +190,30 @@ static void nobody_is_closed_for_a_peer_that_has_left_the_line(void **state) {
     assert_false(peers[0].is_closed || peers[1].is_closed || peers[2].is_closed);
 }
 
+/* Other workers hold the whole share, so each message of these two overdraws it. */
+static void a_busy_worker_takes_turns_with_one_that_waits(void **state) {
+    (void)state;
+    move_to_second_worker(&peers[3]);
+    memory_share_take(SHARE_LARGE_INPUT, 2 * MIB);
+    send_up_to(&peers[0], MESSAGE_BYTES / 2);
+    send_up_to(&peers[3], MESSAGE_BYTES);
+    pass_ms(1);
+    send_up_to(&peers[1], MESSAGE_BYTES / 2);
+    assert_true(conn_is_paused(&peers[3].conn) && conn_is_paused(&peers[1].conn));
+
+    send_up_to(&peers[0], MESSAGE_BYTES);
+    send_up_to(&peers[2], MESSAGE_BYTES / 2);
+    pass_ms(20);
+    send_up_to(&peers[3], MESSAGE_BYTES);
+    const unsigned messages = peers[3].messages;
+    pass_ms(20);
+    send_up_to(&peers[1], MESSAGE_BYTES);
+    send_up_to(&peers[2], MESSAGE_BYTES);
+    memory_share_give(SHARE_LARGE_INPUT, 2 * MIB);
+    assert_int_equal(messages, 1);
+    assert_int_equal(peers[0].messages + peers[1].messages + peers[2].messages, 3);
+}
+
 static void large_messages_wait_while_streams_hold_much(void **state) {
     (void)state;
     memory_share_take(SHARE_HELD, 2 * MIB);
@@ -290,6 +314,7 @@ int main(void) {
         TEST(a_peer_that_stalls_is_closed_only_when_others_wait),
         TEST(a_peer_that_stalls_is_closed_when_another_worker_waits),
         TEST(nobody_is_closed_for_a_peer_that_has_left_the_line),
+        TEST(a_busy_worker_takes_turns_with_one_that_waits),
         TEST(large_messages_wait_while_streams_hold_much),
         TEST(unread_output_takes_no_more_than_is_free),
         TEST(much_output_closes_nobody_while_memory_is_ample),

@@ -8,6 +8,7 @@
 #include <sys/epoll.h>
 
 #include "base/list.h"
+#include "io/atomic_count.h"
 #include "io/linger.h"
 #include "io/mailbox.h"
 #include "io/outbox.h"
@@ -85,6 +86,8 @@ struct WorkerLoop {
 
     List large_admitted, large_waiting; /* of LargeInput */
     Timer large_timer;
+    /* While none is admitted, this is when the first one began to wait. Otherwise it is 0. */
+    AtomicCount large_wait_began_ns;
 
     char *lent;           /* read buffer: head room, then LIMIT_READ_BYTES_PER_TURN */
     size_t read_bytes;    /* how much of it is read at once: less when fan-out is high */
