@@ -64,6 +64,7 @@ own_wraps = {
   'failed_checkpoints_test': ['-Wl,--wrap=stream_build_begin,--wrap=checkpoint_finish'],
   'jsz_test': ['-Wl,--wrap=consumer_info_write,--wrap=consumer_stats,--wrap=stream_state_write'],
   'large_expiry_test': ['-Wl,--wrap=stream_drop,--wrap=path_join'],
+  'large_gets_test': ['-Wl,--wrap=bus_has_worker_behind,--wrap=journal_memory_room'],
   'large_stream_test': ['-Wl,--wrap=index_file_message,--wrap=mem_free'],
   'list_costs_test': [comparisons, '-Wl,--wrap=map_get,--wrap=map_put'],
   'listed_keys_test': ['-Wl,--wrap=journal_memory_room'],

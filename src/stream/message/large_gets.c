@@ -1,5 +1,6 @@
 #include "stream/message/large_gets.h"
 
+#include "base/arith.h"
 #include "io/clock.h"
 #include "io/conn.h"
 #include "io/memory_share.h"
@@ -14,6 +15,8 @@ enum {
     UNSENT_SHARE_MAX = 8, /* of the limit */
     /* Less output is below half of any share, and spares the usual get a look at the clock. */
     LITTLE_BYTES = 1024 * 1024,
+    /* While a worker stays behind, answers of that share of the limit leave in so much time. */
+    BEHIND_SHARE_MS = 32 * 1000,
 };
 
 /* Answers that are not written yet may take so much. Beyond half of it, only clients that keep up
@@ -23,19 +26,32 @@ static uint64_t unsent_max(uint64_t limit, uint64_t unsent) {
     const uint64_t of_limit = limit / UNSENT_SHARE_MAX;
     const uint64_t of_free = unsent < LITTLE_BYTES ? UINT64_MAX : memory_share();
 
-    return of_free < of_limit ? of_free : of_limit;
+    return least(of_free, of_limit);
 }
 
 static uint64_t recent_bytes(const JetStream *js) {
     return js->home->now_ns < js->large_answers.until_ns ? js->large_answers.bytes : 0;
 }
 
+/* Answers in the mail to a worker that is behind are in no count. But a flood of other messages can
+ * keep a worker behind for good, so they hold the next one back only for a time that grows with
+ * their size. After that time no get looks at the workers. */
+static bool may_answers_be_in_mail(JetStream *js, uint64_t limit) {
+    if (js->large_answers.bytes == 0)
+        return false;
+    const uint64_t wait_ms =
+        js->large_answers.bytes * BEHIND_SHARE_MS / most(limit / UNSENT_SHARE_MAX, 1);
+    if (js->home->now_ns < js->large_answers.until_ns + wait_ms * NS_PER_MS)
+        return bus_has_worker_behind(js->home->bus);
+    js->large_answers.bytes = 0;
+    return false;
+}
+
 bool large_get_must_wait(Stream *stream, uint64_t seq, Slice reply) {
     const MemoryRoom room = journal_memory_room(stream->js->journal);
     const uint64_t recent = recent_bytes(stream->js), unsent = conn_pending_of_process() + recent;
     const uint64_t max = unsent_max(room.limit, unsent);
-    /* Answers in the mail to a worker that is behind are in neither count. */
-    const bool is_behind = bus_has_worker_behind(stream->js->home->bus);
+    const bool is_behind = may_answers_be_in_mail(stream->js, room.limit);
 
     if ((!is_behind && unsent < max / 2 && recent <= room.for_reads) ||
         !stream_index_has_message(stream, seq))

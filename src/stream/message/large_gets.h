@@ -1,5 +1,5 @@
 /* Large gets wait while too many answers are on their way for the server's memory. Later gets may
- * overtake them. With ample memory none ever waits. */
+ * overtake them. With ample memory one waits only briefly, while another worker is behind. */
 #pragma once
 
 #include "stream/message/stream_read.h"

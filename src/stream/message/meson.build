@@ -33,6 +33,7 @@ world_tests += files(
   'stream_ahead_test.c',
   'abandoned_try_test.c',
   'cold_index_test.c',
+  'large_gets_test.c',
   'stream_read_test.c',
   'stream_search_test.c',
   'stream_wait_test.c',
