@@ -5,7 +5,7 @@
 enum { JOBS = 6, JOBS_MAX = 64, TEXT_BYTES = 256 };
 
 /* What the workers on all servers have got. */
-static unsigned runs[JOBS_MAX + 1], leader_changes;
+static unsigned runs[JOBS_MAX + 1], leader_changes, advisories;
 static char ack_subjects[JOBS_MAX + 1][TEXT_BYTES];
 
 static void on_job(Port *port, Sub *sub, const Message *message) {
@@ -242,6 +242,52 @@ static void max_deliver_outlives_the_only_replica(void) {
     cut_power_and_pull_again();
 }
 
+static void on_advisory(Port *port, Sub *sub, const Message *message) {
+    advisories++;
+}
+
+static void count_max_deliveries(unsigned n) {
+    static const PortOps ops = {.kind = PORT_CLIENT, .deliver = on_advisory};
+    Port *port = mem_alloc(sizeof *port);
+
+    *port = (Port){.ops = &ops, .home = server_enter(n)->home};
+    (void)sub_add(bus_account(port->home->bus, 0), port,
+                  LIT("$JS.EVENT.ADVISORY.CONSUMER.MAX_DELIVERIES.>"), (Slice){0}, (Slice){0},
+                  false);
+}
+
+/* The ack waits are over when A wakes. */
+static void deposed_leader_gives_up_no_acked_job(void) {
+    begin_with_jobs("\"ack_policy\":\"explicit\",\"ack_wait\":30000000000,\"max_deliver\":1");
+    count_max_deliveries(a);
+    fetch_all(b, JOBS);
+    world.servers[a].is_paused = true;
+    fault_isolate(a);
+    finish_all_jobs_elsewhere();
+    world_run(30 * 1000);
+    world.servers[a].is_paused = false;
+    world_run(ELECTIONS_MS);
+    if (advisories)
+        seed_fail("%u jobs are given up after their acks were confirmed", advisories);
+    cluster_finish();
+}
+
+/* A's entries arrive, but no answers. One leader or the other must tell of each job. */
+static void no_job_is_given_up_without_an_advisory(void) {
+    begin_with_jobs(EXPLICIT ",\"max_deliver\":1");
+    count_max_deliveries(b);
+    pull(a, JOBS);
+    world_run(700 + pick(400));
+    expect_runs(JOBS);
+    link_sim_cut(b, a, true);
+    link_sim_cut(c, a, true);
+    wait_for_successor();
+    world_run(ELECTIONS_MS);
+    if (advisories < JOBS)
+        seed_fail("only %u jobs have an advisory", advisories);
+    cluster_finish();
+}
+
 /* Workers pull all the time, so deliveries are in every stage of each step-down. */
 static void step_downs_lose_no_job_that_runs_once(void) {
     begin_with_jobs(EXPLICIT ",\"max_deliver\":1");
@@ -291,6 +337,8 @@ const ClusterScenario cluster_delivery_scenarios[] = {
     SCENARIO(consumer_without_acks_skips_nothing_that_waited),
     SCENARIO(max_deliver_outlives_the_leader),
     SCENARIO(max_deliver_outlives_the_only_replica),
+    SCENARIO(deposed_leader_gives_up_no_acked_job),
+    SCENARIO(no_job_is_given_up_without_an_advisory),
     SCENARIO(step_downs_lose_no_job_that_runs_once),
     SCENARIO(redeliveries_meet_freezes_and_cuts),
     {0},

@@ -3,6 +3,7 @@
 #include "proto/timefmt.h"
 #include "stream/consumer/consumer.h"
 #include "stream/consumer/pull.h"
+#include "stream/consumer/unsent.h"
 
 /* Tokens of an ack subject behind the consumer's name. */
 typedef struct AckTokens {
@@ -94,6 +95,8 @@ void consumer_apply_max_delivered(Consumer *consumer, uint64_t sseq) {
 void consumer_give_up(Consumer *consumer, PendingEntry *entry) {
     uint64_t sseq = entry->sseq, deliveries = entry->deliveries;
     consumer_apply_max_delivered(consumer, sseq);
+    if (unsent_add_max_deliver(consumer, sseq, deliveries))
+        return;
     consumer_log_op(consumer, DELTA_MAX_DELIVERED, 0, sseq, 0);
     consumer_advise_max_deliver(consumer, sseq, deliveries);
 }
@@ -376,9 +379,11 @@ static void progress(Consumer *consumer, const AckTokens *tokens) {
 
 static void terminate(Consumer *consumer, const AckTokens *tokens, Slice reason, Slice reply) {
     const PendingEntry *entry = find_pending(consumer, tokens->sseq);
-    if (entry && !(entry->flags & PENDING_ACKING))
+    reason = slice_trim(reason);
+    if (entry && !(entry->flags & PENDING_ACKING) &&
+        !unsent_add_terminated(consumer, tokens->dseq, tokens->sseq, tokens->deliveries, reason))
         consumer_advise_terminated(consumer, tokens->dseq, tokens->sseq, tokens->deliveries,
-                                   slice_trim(reason));
+                                   reason);
     acknowledge(consumer, tokens, reply);
 }
 

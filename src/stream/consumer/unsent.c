@@ -3,6 +3,7 @@
 #include "journal/raft/replica.h"
 #include "stream/consumer/pull.h"
 #include "stream/consumer/push.h"
+#include "stream/index/packed.h"
 
 enum {
     /* So many round trips of a stream may be under way. Later deliveries share the next one. */
@@ -31,12 +32,22 @@ typedef struct UnsentMessage {
     char bytes[];
 } UnsentMessage;
 
+typedef enum AdvisoryKind { ADVISORY_MAX_DELIVER, ADVISORY_TERMINATED } AdvisoryKind;
+
+/* It waits packed, as all pending messages of a consumer can be given up in one turn. */
+typedef struct UnsentAdvisory {
+    uint64_t round, kind, dseq, sseq, deliveries;
+    Slice reason;
+} UnsentAdvisory;
+
 struct Unsent {
     Consumer *consumer;
     List messages; /* UnsentMessage */
     size_t bytes, statuses;
     Link waiting; /* in UnsentSet.waiting while it has messages */
     Link blocked; /* in UnsentSet.blocked */
+    Buf advisories;
+    Link advising; /* in UnsentSet.advising while it has advisories */
 };
 
 typedef struct Round {
@@ -47,7 +58,7 @@ typedef struct Round {
 
 struct UnsentSet {
     Stream *stream;
-    List waiting, blocked; /* Unsent */
+    List waiting, blocked, advising; /* Unsent */
     size_t bytes;
     uint64_t wanted, begun, confirmed; /* the highest numbers of rounds */
     Task begin_round;
@@ -69,6 +80,13 @@ static void begin_round(Task *task) {
     }
 }
 
+/* Returns the number of the next round, since one that has begun says nothing about now. */
+static uint64_t want_round(UnsentSet *all) {
+    if (!task_is_listed(&all->begin_round))
+        worker_run_this_turn(all->stream->group.home, &all->begin_round);
+    return all->wanted = all->begun + 1;
+}
+
 static UnsentSet *need_set(ConsumerSet *set) {
     if (set->unsent)
         return set->unsent;
@@ -76,6 +94,7 @@ static UnsentSet *need_set(ConsumerSet *set) {
     all->stream = set->stream;
     list_init(&all->waiting);
     list_init(&all->blocked);
+    list_init(&all->advising);
     task_init(&all->begin_round, begin_round);
     for (Round *round = all->rounds; round < all->rounds + ROUNDS_MAX; round++) {
         link_init(&round->read.link);
@@ -93,6 +112,7 @@ static Unsent *need_unsent(Consumer *consumer) {
     list_init(&unsent->messages);
     link_init(&unsent->waiting);
     link_init(&unsent->blocked);
+    link_init(&unsent->advising);
     return unsent;
 }
 
@@ -194,19 +214,13 @@ static void message_free(UnsentMessage *one) {
 void unsent_add_delivery(Consumer *consumer, const Delivery *delivery, Slice to,
                          const Message *message) {
     UnsentMessage *one = add(need_unsent(consumer), to, message);
-    UnsentSet *all = consumer->set->unsent;
 
     one->dseq = delivery->dseq;
     one->sseq = delivery->msg->seq;
     one->deliveries = delivery->deliveries;
     one->pull_bytes = delivery->has_byte_limit ? delivery->bytes : 0;
-    if (consumer_limits_deliveries(consumer)) {
-        one->round = ROUND_NONE;
-        return;
-    }
-    one->round = all->wanted = all->begun + 1; /* a round that has begun says nothing about now */
-    if (!task_is_listed(&all->begin_round))
-        worker_run_this_turn(consumer->home, &all->begin_round);
+    one->round =
+        consumer_limits_deliveries(consumer) ? ROUND_NONE : want_round(consumer->set->unsent);
 }
 
 bool unsent_add_status(const Consumer *consumer, Slice to, const Message *message) {
@@ -215,6 +229,74 @@ bool unsent_add_status(const Consumer *consumer, Slice to, const Message *messag
     consumer->unsent->statuses++;
     (void)add(consumer->unsent, to, message);
     return true;
+}
+
+/* ---- advisories ---- */
+
+static bool add_advisory(Consumer *consumer, UnsentAdvisory one) {
+    if (!consumer->is_logged || !consumer_stream(consumer)->group.replica)
+        return false;
+    UnsentSet *all = need_set(consumer->set);
+    Unsent *unsent = need_unsent(consumer);
+    Buf *out = &unsent->advisories;
+
+    packed_write_u64(out, want_round(all));
+    packed_write_u64(out, one.kind);
+    packed_write_u64(out, one.dseq);
+    packed_write_u64(out, one.sseq);
+    packed_write_u64(out, one.deliveries);
+    packed_write_slice(out, out->len < UNSENT_CONSUMER_BYTES_MAX ? one.reason : (Slice){0});
+    if (!link_is_listed(&unsent->advising))
+        list_push_back(&all->advising, &unsent->advising);
+    return true;
+}
+
+static bool read_advisory(Slice *from, UnsentAdvisory *out) {
+    return packed_read_u64(from, &out->round) && packed_read_u64(from, &out->kind) &&
+           packed_read_u64(from, &out->dseq) && packed_read_u64(from, &out->sseq) &&
+           packed_read_u64(from, &out->deliveries) && packed_read_slice(from, &out->reason);
+}
+
+bool unsent_add_max_deliver(Consumer *consumer, uint64_t sseq, uint64_t deliveries) {
+    return add_advisory(
+        consumer,
+        (UnsentAdvisory){.kind = ADVISORY_MAX_DELIVER, .sseq = sseq, .deliveries = deliveries});
+}
+
+bool unsent_add_terminated(Consumer *consumer, uint64_t dseq, uint64_t sseq, uint64_t deliveries,
+                           Slice reason) {
+    return add_advisory(consumer,
+                        (UnsentAdvisory){0, ADVISORY_TERMINATED, dseq, sseq, deliveries, reason});
+}
+
+static void send_advisory(Consumer *consumer, const UnsentAdvisory *one) {
+    if (one->kind == ADVISORY_TERMINATED) {
+        consumer_advise_terminated(consumer, one->dseq, one->sseq, one->deliveries, one->reason);
+    } else if (consumer_find_max_delivered(consumer, one->sseq)) {
+        consumer_log_op(consumer, DELTA_MAX_DELIVERED, 0, one->sseq, 0);
+        consumer_advise_max_deliver(consumer, one->sseq, one->deliveries);
+    }
+}
+
+/* What it sends may come back to the consumer and add more, so it sends from a buffer of its own.
+ */
+static void release_advisories(UnsentSet *all, Unsent *unsent) {
+    Consumer *consumer = unsent->consumer;
+    Buf taken = unsent->advisories;
+    Slice later = buf_slice(&taken);
+    UnsentAdvisory one;
+
+    for (Slice rest = later; read_advisory(&rest, &one) && one.round <= all->confirmed;)
+        later = rest;
+    unsent->advisories = (Buf){0};
+    if (later.len) {
+        buf_append(&unsent->advisories, later);
+        list_push_back(&all->advising, &unsent->advising);
+    }
+    taken.len -= later.len;
+    for (Slice rest = buf_slice(&taken); !consumer_is_over(consumer) && read_advisory(&rest, &one);)
+        send_advisory(consumer, &one);
+    buf_done(&taken);
 }
 
 /* ---- sending ---- */
@@ -299,6 +381,11 @@ void unsent_on_commit(Consumer *consumer, uint64_t dseq) {
     release(consumer, dseq);
 }
 
+static void move_all(List *from, List *to) {
+    for (Link *link; (link = list_pop_front(from)) != NULL;)
+        list_push_back(to, link);
+}
+
 static void on_confirmed(JournalRead *read) {
     const Round *round = CONTAINER_OF(read, Round, read);
     UnsentSet *all = round->all;
@@ -309,8 +396,10 @@ static void on_confirmed(JournalRead *read) {
     if (all->wanted > all->begun)
         worker_run_this_turn(all->stream->group.home, &all->begin_round);
     list_init(&due);
-    for (Link *link; (link = list_pop_front(&all->waiting)) != NULL;)
-        list_push_back(&due, link);
+    move_all(&all->advising, &due);
+    for (Link *link; (link = list_pop_front(&due)) != NULL;)
+        release_advisories(all, CONTAINER_OF(link, Unsent, advising));
+    move_all(&all->waiting, &due);
     for (Link *link; (link = list_pop_front(&due)) != NULL;) {
         list_push_back(&all->waiting, link);
         release(CONTAINER_OF(link, Unsent, waiting)->consumer, 0);
@@ -359,6 +448,8 @@ void unsent_free(Consumer *consumer) {
     if (!consumer->unsent)
         return;
     list_remove(&consumer->unsent->blocked);
+    list_remove(&consumer->unsent->advising);
+    buf_done(&consumer->unsent->advisories);
     for (UnsentMessage *one; (one = first_of(consumer)) != NULL; message_free(one))
         take_out(consumer, one);
     mem_free(consumer->unsent);
@@ -370,7 +461,7 @@ void unsent_free_all(ConsumerSet *set) {
 
     if (!all)
         return;
-    while (list_pop_front(&all->blocked))
+    while (list_pop_front(&all->blocked) || list_pop_front(&all->advising))
         continue;
     while (!list_is_empty(&all->waiting))
         unsent_free(CONTAINER_OF(all->waiting.next, Unsent, waiting)->consumer);

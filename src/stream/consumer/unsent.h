@@ -7,7 +7,10 @@
  * waits for the commit of its entry instead, also with one replica, so that no crash forgets it.
  *
  * The consumer's state changes with the decision. Its status messages wait behind its deliveries,
- * so clients see both in the order of the decisions. The ack wait begins when a delivery leaves. */
+ * so clients see both in the order of the decisions. The ack wait begins when a delivery leaves.
+ *
+ * The advisories that end a message's deliveries wait for such a round trip too, in their own
+ * order. */
 #pragma once
 
 #include "stream/consumer/consumer.h"
@@ -34,6 +37,17 @@ void unsent_add_delivery(Consumer *consumer, const Delivery *delivery, Slice to,
 /* False: no delivery is ahead of that message, and the caller sends it. */
 bool unsent_add_status(const Consumer *consumer, Slice to, const Message *message);
 bool unsent_is_empty(const Consumer *consumer);
+
+/* For a logged consumer of a replicated stream. These two return false for any other, and the
+ * caller then acts at once.
+ *
+ * The message has been given up in memory. Its advisory leaves later, and only then is that logged,
+ * so a successor repeats an advisory that this leader has not sent. An ack meanwhile cancels both.
+ */
+bool unsent_add_max_deliver(Consumer *consumer, uint64_t sseq, uint64_t deliveries);
+/* Copies reason, unless the consumer's waiting advisories have UNSENT_CONSUMER_BYTES_MAX. */
+bool unsent_add_terminated(Consumer *consumer, uint64_t dseq, uint64_t sseq, uint64_t deliveries,
+                           Slice reason);
 
 /* This leader has applied its entry of the deliveries up to that consumer sequence. They leave. */
 void unsent_on_commit(Consumer *consumer, uint64_t dseq);

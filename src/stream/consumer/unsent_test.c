@@ -222,6 +222,80 @@ static void a_new_mqtt_connection_gets_its_messages_in_order(void **state) {
     end();
 }
 
+/* ---- advisories ---- */
+
+#define GIVEN_UP(seq)                                                                              \
+    "! max_deliver \"stream\":\"S\",\"consumer\":\"C\",\"stream_seq\":" #seq ",\"deliveries\":1\n"
+#define TERMINATED                                                                                 \
+    "! terminated \"stream\":\"S\",\"consumer\":\"C\",\"consumer_seq\":1,\"stream_seq\":1,"        \
+    "\"deliveries\":1"
+
+/* Both messages have had their only delivery, half a second apart. */
+static void begin_with_last_deliveries(void) {
+    begin_replicated(ONCE);
+    for (unsigned i = 0; i < 2; i++) {
+        rig_advance_ms(rig, 500);
+        rig_pull(rig, "C", "in", "1");
+        commit();
+    }
+    sent("in s.a 1.1.1.1 x\nin s.b 1.2.2.0 x\n");
+    rig->hides_advisories = false;
+}
+
+/* If the entry came first, a leader could die after it, and nobody would send the advisory. */
+static void a_message_is_given_up_by_a_round_and_logged_after_its_advisory(void **state) {
+    (void)state;
+    begin_with_last_deliveries();
+    rig_advance_ms(rig, 500);
+    sent("");
+    JournalRead *first = take_round();
+    rig_advance_ms(rig, 500);
+    JournalRead *second = take_round();
+    assert_int_equal(rig_proposals(), 0);
+    confirm(first);
+    sent(GIVEN_UP(1));
+    assert_int_equal(rig_proposals(), 1);
+    confirm(second);
+    sent(GIVEN_UP(2));
+    assert_int_equal(rig_proposals(), 2);
+    end();
+}
+
+static void an_ack_overtakes_the_advisory_that_waits(void **state) {
+    (void)state;
+    begin_with_last_deliveries();
+    rig_advance_ms(rig, 500);
+    JournalRead *round = take_round();
+    rig_ack(rig, "C", "1.1.1", "+ACK", "");
+    commit();
+    confirm(round);
+    sent("");
+    assert_int_equal(rig_proposals(), 0);
+    end();
+}
+
+static void the_advisory_of_a_termination_waits_for_a_round(void **state) {
+    (void)state;
+    begin_with_last_deliveries();
+    rig_ack(rig, "C", "1.1.1", "+TERM bad job", "");
+    sent("");
+    confirm(take_round());
+    sent(TERMINATED ",\"reason\":\"bad job\"\n");
+    end();
+}
+
+static void a_deleted_consumer_drops_its_advisories(void **state) {
+    (void)state;
+    begin_with_last_deliveries();
+    rig_ack(rig, "C", "1.1.1", "+TERM", "");
+    JournalRead *round = take_round();
+    consumer_remove(rig_consumer(rig, "C"));
+    (void)rig_trace(rig);
+    confirm(round);
+    sent("");
+    end();
+}
+
 static size_t count_lines(const char *text) {
     size_t count = 0;
     for (; *text; text++)
@@ -279,6 +353,10 @@ int main(void) {
         cmocka_unit_test(a_server_that_stops_counts_no_further_delivery),
         cmocka_unit_test(a_position_is_logged_when_its_message_leaves),
         cmocka_unit_test(a_new_mqtt_connection_gets_its_messages_in_order),
+        cmocka_unit_test(a_message_is_given_up_by_a_round_and_logged_after_its_advisory),
+        cmocka_unit_test(an_ack_overtakes_the_advisory_that_waits),
+        cmocka_unit_test(the_advisory_of_a_termination_waits_for_a_round),
+        cmocka_unit_test(a_deleted_consumer_drops_its_advisories),
         cmocka_unit_test(what_waits_is_bounded_and_all_of_it_leaves),
         cmocka_unit_test(a_full_worker_lets_one_delivery_of_a_stream_wait),
     };
