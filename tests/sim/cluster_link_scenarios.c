@@ -76,6 +76,13 @@ static unsigned count_leads(unsigned n) {
     return count;
 }
 
+/* The first three servers have the replicas. */
+static void require_even_leaders(void) {
+    for (unsigned n = 0; n < 3; n++)
+        if (count_leads(n) != STREAMS / 3)
+            seed_fail("n%u leads %u streams", n, count_leads(n));
+}
+
 /* A stream with one replica stays where it is, and a new one avoids both ends. */
 static void leaders_leave_a_broken_link(void) {
     begin_with_streams(3 + 2 * pick(2));
@@ -103,9 +110,7 @@ static void leaders_return_when_the_link_has_stayed_up(void) {
     fault_mend_link(a, b);
     links_require_leaders_stay_away(a, b, DISTRUST_MS - ELECTIONS_MS);
     world_run(SETTLE_MS);
-    for (unsigned n = 0; n < world.count; n++)
-        if (count_leads(n) != STREAMS / 3)
-            seed_fail("n%u leads %u streams", n, count_leads(n));
+    require_even_leaders();
     cluster_finish();
 }
 
@@ -259,6 +264,29 @@ static void leaders_beside_a_broken_link_stay_in_their_region(void) {
     cluster_finish();
 }
 
+/* Regions around a hub live like this for good. No server of the east would be a better leader
+ * than another. */
+static void leaders_spread_in_a_region_that_lacks_another(void) {
+    regions_lay_out("eeews");
+    world_begin(SERVERS_MAX);
+    watch_until_settled(SETTLE_MS);
+    healing_configure(0, EVEN_LEADERS_MS);
+    regions_cut(EAST, WEST);
+    world_run(SETTLE_MS);
+    while (ledger.book_count < STREAMS)
+        create(pick(3), 3);
+    world_run(FAILOVER_MS);
+    require_even_leaders();
+    b = pick(3);
+    server_end(b, END_STOP);
+    world_run(ELECTIONS_MS);
+    fault_heal(b);
+    regions_cut(EAST, WEST);
+    world_run(SETTLE_MS);
+    require_even_leaders();
+    cluster_finish();
+}
+
 const ClusterScenario cluster_link_scenarios[] = {
     SCENARIO(leaders_leave_a_broken_link),
     SCENARIO(leaders_return_when_the_link_has_stayed_up),
@@ -270,6 +298,7 @@ const ClusterScenario cluster_link_scenarios[] = {
     SCENARIO(leaders_stay_if_no_server_reaches_more),
     SCENARIO(move_ends_beside_a_broken_link),
     SCENARIO(leaders_beside_a_broken_link_stay_in_their_region),
+    SCENARIO(leaders_spread_in_a_region_that_lacks_another),
     {"broken_links_meet_anything", cluster_run_with_broken_links},
     {0},
 };

@@ -7,11 +7,15 @@ enum { DOUBT_PER_S = 4, DOUBT_MAX = LINK_BROKEN_AFTER_S * DOUBT_PER_S };
 
 /* ---- the reports ---- */
 
-static Slice heard_by(LinkReports reports, uint32_t server) {
+static LinkReport report_of(LinkReports reports, uint32_t server) {
     for (size_t i = 0; i < reports.count; i++)
         if (reports.at[i].server == server)
-            return reports.at[i].heard;
-    return (Slice){0};
+            return reports.at[i];
+    return (LinkReport){0};
+}
+
+static Slice heard_by(LinkReports reports, uint32_t server) {
+    return report_of(reports, server).heard;
 }
 
 static bool lists(Slice heard, uint32_t server) {
@@ -34,6 +38,18 @@ static bool are_both_heard_by_a_third(LinkReports reports, uint32_t one, uint32_
     for (const LinkReport *third = reports.at; third < reports.at + reports.count; third++)
         if (third->server != one && third->server != other && lists(third->heard, one) &&
             lists(third->heard, other))
+            return true;
+    return false;
+}
+
+/* Whether a third server, in the cluster of end, has a link to other. */
+static bool does_a_neighbour_reach(LinkReports reports, uint32_t end, uint32_t other) {
+    const Slice cluster = report_of(reports, end).cluster, by_other = heard_by(reports, other);
+
+    for (const LinkReport *third = reports.at; third < reports.at + reports.count; third++)
+        if (third->server != end && third->server != other &&
+            slice_equal(third->cluster, cluster) && lists(third->heard, other) &&
+            (!by_other.len || lists(by_other, third->server)))
             return true;
     return false;
 }
@@ -89,8 +105,11 @@ static void judge(WatchedLink *link, LinkReports reports, uint64_t now_s) {
         link->doubt = link->doubt + DOUBT_PER_S < DOUBT_MAX ? link->doubt + DOUBT_PER_S : DOUBT_MAX;
     else
         link->doubt = is_unheard || link->doubt == 0 ? 0 : link->doubt - 1;
-    if (is_broken(link))
-        note_broken(link, now_s);
+    if (!is_broken(link))
+        return;
+    note_broken(link, now_s);
+    link->counts_against_one = does_a_neighbour_reach(reports, link->one, link->other);
+    link->counts_against_other = does_a_neighbour_reach(reports, link->other, link->one);
 }
 
 void link_watch_tick(LinkWatch *watch, LinkReports reports) {
@@ -114,7 +133,8 @@ LinkState link_watch_state(const LinkWatch *watch, uint32_t server) {
 
     for (size_t i = 0; i < watch->links.len; i++) {
         const WatchedLink *link = &watch->links.at[i];
-        if (link->one != server && link->other != server)
+        if (!(link->one == server && link->counts_against_one) &&
+            !(link->other == server && link->counts_against_other))
             continue;
         if (is_broken(link))
             return LINK_BROKEN;

@@ -22,6 +22,7 @@ enum {
 typedef struct LinkReport {
     uint32_t server;
     Slice heard; /* It has the u32 numbers of servers, and is empty if they are not known. */
+    Slice cluster;
 } LinkReport;
 
 /* They cover all members, also this server and those that are down. */
@@ -36,6 +37,8 @@ typedef enum LinkState { LINK_GOOD, LINK_DISTRUSTED, LINK_BROKEN } LinkState;
 typedef struct WatchedLink {
     uint32_t one, other;
     bool is_missing;
+    /* When it was last broken, another server of that end's cluster reached the other end. */
+    bool counts_against_one, counts_against_other;
     unsigned doubt;    /* It rises while the link is missing, and falls more slowly. */
     uint64_t broken_s; /* The link was last broken at this tick, or never if it is 0. */
     uint64_t distrust_s;
@@ -51,7 +54,9 @@ typedef struct LinkWatch {
 void link_watch_tick(LinkWatch *watch, LinkReports reports);
 void link_watch_done(LinkWatch *watch);
 
-/* Returns the state of that server's worst link. */
+/* Returns the state of that server's worst link. A link that its whole cluster lacks does not
+ * count, since it makes none of those servers a worse leader. Regions around a hub lack such links
+ * for good. */
 LinkState link_watch_state(const LinkWatch *watch, uint32_t server);
 
 /* Whether the successor reaches a server to which the leader's link is broken, and all that the

@@ -12,6 +12,7 @@ enum { A = 1, B, C, D, E, SERVERS_MAX = E };
 static uint32_t count;
 static bool is_cut[SERVERS_MAX + 1][SERVERS_MAX + 1]; /* The second does not hear the first. */
 static bool is_mute[SERVERS_MAX + 1];                 /* Its release does not say whom it hears. */
+static Slice cluster_of[SERVERS_MAX + 1];
 static LinkWatch watches[SERVERS_MAX + 1];
 
 static int forget_all(void **state) {
@@ -20,6 +21,7 @@ static int forget_all(void **state) {
     memset(watches, 0, sizeof watches);
     memset(is_cut, 0, sizeof is_cut);
     memset(is_mute, 0, sizeof is_mute);
+    memset(cluster_of, 0, sizeof cluster_of);
     return 0;
 }
 
@@ -37,7 +39,8 @@ static LinkReports reports_on(uint32_t observer) {
         for (uint32_t from = A; from <= count && !is_cut[n][observer] && !is_mute[n]; from++)
             if (!is_cut[from][n])
                 heard[n][len++] = from;
-        reports[n - A] = (LinkReport){n, slice_from(heard[n], len * sizeof(uint32_t))};
+        reports[n - A] =
+            (LinkReport){n, slice_from(heard[n], len * sizeof(uint32_t)), cluster_of[n]};
     }
     return (LinkReports){reports, count};
 }
@@ -139,6 +142,27 @@ static void a_successor_may_lack_the_links_that_the_leader_lacks_too(void **stat
     assert_false(hands_over(D, A));
 }
 
+/* A, B and C are the east, D is the hub, and E is the west. */
+static void a_link_that_a_whole_cluster_lacks_counts_against_nobody(void **state) {
+    count = 5;
+    cluster_of[D] = LIT("hub");
+    cluster_of[E] = LIT("west");
+    for (uint32_t n = A; n <= C; n++) {
+        cluster_of[n] = LIT("east");
+        cut(n, E, true);
+    }
+    run(LINK_BROKEN_AFTER_S);
+    for (uint32_t n = A; n <= E; n++)
+        assert_int_equal(link_watch_state(&watches[A], n), LINK_GOOD);
+    assert_true(hands_over(A, D));
+
+    cut(A, B, true);
+    run(LINK_BROKEN_AFTER_S);
+    for (uint32_t n = A; n <= E; n++)
+        assert_int_equal(link_watch_state(&watches[C], n), n <= B ? LINK_BROKEN : LINK_GOOD);
+    assert_true(hands_over(A, C));
+}
+
 static bool leads_back_to(uint32_t first, uint32_t leader, unsigned moves_left) {
     for (uint32_t next = A; next <= count && moves_left; next++)
         if (hands_over(leader, next) &&
@@ -172,6 +196,7 @@ int main(void) {
         TEST(a_link_that_breaks_again_is_distrusted_for_longer),
         TEST(a_server_that_does_not_tell_is_no_successor),
         TEST(a_successor_may_lack_the_links_that_the_leader_lacks_too),
+        TEST(a_link_that_a_whole_cluster_lacks_counts_against_nobody),
         TEST(no_cuts_among_four_servers_send_a_leader_in_a_circle),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -214,7 +214,8 @@ static LinkReports list_link_reports(const Catalog *catalog) {
     for (size_t i = 0; count < META_REPLICAS_MAX && (member = members_at(catalog->members, i)); i++)
         if (!member_is_gone(member))
             reports[count++] = (LinkReport){member->server->number,
-                                            server_summary_heard_by(catalog, member_name(member))};
+                                            server_summary_heard_by(catalog, member_name(member)),
+                                            member_cluster(member)};
     return (LinkReports){reports, count};
 }
 
@@ -246,7 +247,7 @@ static void watch_links(const Catalog *catalog) {
                     "next=\"no data is lost; `holdwater status` names the link, repair it\"");
     else if (now == LINK_GOOD && before != LINK_GOOD)
         LOG_INFO("the links to the other servers have stayed up:", "leaderships may return");
-    if (now == LINK_BROKEN)
+    if (catalog->cluster->links.links.len) /* The meta leader may leave a whole region. */
         leave_broken_link(catalog, reports);
 }
 
