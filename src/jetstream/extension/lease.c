@@ -48,6 +48,21 @@ static int64_t after(int64_t time_ns, int64_t ttl_ns) {
     return time_ns > INT64_MAX - ttl_ns ? INT64_MAX : time_ns + ttl_ns;
 }
 
+static void set_due(Lease *lease, int64_t due_ns) {
+    clock_step_forget_lease(lease->stream, lease->seq);
+    lease->due_ns = due_ns;
+    if (lease->bind.len)
+        return;
+    /* The clock may have jumped since the entry was proposed, so what was left before counts too.
+     */
+    const int64_t now_ns = jetstream_now_ns(lease->stream->js);
+    const uint64_t mono_ns = clock_mono_ns(), ttl_ns = (uint64_t)lease->ttl_ns;
+    uint64_t left_ns = due_ns > now_ns ? (uint64_t)due_ns - (uint64_t)now_ns : 0;
+    if (lease->held_until_ns > mono_ns && lease->held_until_ns - mono_ns > left_ns)
+        left_ns = lease->held_until_ns - mono_ns;
+    lease->held_until_ns = mono_ns + (left_ns < ttl_ns ? left_ns : ttl_ns);
+}
+
 /* A mirror's leases rest: it gets their ends from its origin. */
 static bool ends_leases(const Stream *stream) {
     return stream_is_served(stream) && !stream->config->has_mirror;
@@ -139,6 +154,11 @@ static void end_due(Stream *stream) {
         const Lease *lease = lease_find(stream, seq);
         if (!lease || ends_at(lease) > now_ns)
             continue;
+        const uint64_t mono_ns = clock_mono_ns();
+        if (lease->held_until_ns > mono_ns) {
+            queue(stream, seq, after(now_ns, (int64_t)(lease->held_until_ns - mono_ns)));
+            continue;
+        }
         propose_end(stream, lease);
         ttl_queue_push(dues, now_ns + retry_ns, seq); /* unless it is gone by then */
     }
@@ -162,11 +182,16 @@ static int64_t grace_after_loss(const Lease *lease) {
     return lost_ns && since_ns < lease->ttl_ns ? lease->ttl_ns - since_ns : 0;
 }
 
+static void note_listeners(Lease *lease, int64_t grace_ns) {
+    Stream *stream = lease->stream;
+    lease->unbound_ns = lease->watch.count ? INT64_MAX : after(stream_clock(stream), grace_ns);
+    lease->held_until_ns = clock_mono_ns() + (uint64_t)grace_ns;
+    queue(stream, lease->seq, lease->unbound_ns);
+}
+
 static void on_interest(InterestWatch *watch) {
     Lease *lease = CONTAINER_OF(watch, Lease, watch);
-    const int64_t grace_ns = watch->lost ? grace_after_loss(lease) : 0;
-    lease->unbound_ns = watch->count ? INT64_MAX : after(stream_clock(lease->stream), grace_ns);
-    queue(lease->stream, lease->seq, lease->unbound_ns);
+    note_listeners(lease, watch->lost ? grace_after_loss(lease) : 0);
 }
 
 static void watch_bind(Lease *lease, int64_t grace_ns) {
@@ -176,8 +201,7 @@ static void watch_bind(Lease *lease, int64_t grace_ns) {
     lease->watch = (InterestWatch){.subject = lease->bind, .changed = on_interest};
     interest_watch_add(stream->account, &lease->watch);
     lease->is_watched = true;
-    lease->unbound_ns = lease->watch.count ? INT64_MAX : after(stream_clock(stream), grace_ns);
-    queue(stream, lease->seq, lease->unbound_ns);
+    note_listeners(lease, grace_ns);
 }
 
 static void unwatch(Lease *lease) {
@@ -213,9 +237,9 @@ static Leases *leases_of(Stream *stream) {
 
 static Lease *put(Stream *stream, uint64_t seq, int64_t ttl_ns, int64_t due_ns, Slice bind) {
     Lease *lease = mem_zalloc(sizeof *lease);
-    *lease = (Lease){
-        .seq = seq, .ttl_ns = ttl_ns, .due_ns = due_ns, .unbound_ns = INT64_MAX, .stream = stream};
+    *lease = (Lease){.seq = seq, .ttl_ns = ttl_ns, .unbound_ns = INT64_MAX, .stream = stream};
     set_bind(lease, bind);
+    set_due(lease, due_ns);
     map64_put(&leases_of(stream)->by_seq, seq, lease);
     return lease;
 }
@@ -316,8 +340,10 @@ static ApiError admit(Stream *stream, const PubHeaders *ask) {
 static void forget(Stream *stream, uint64_t seq) {
     Map64 *leases = &stream->leases->by_seq;
     Lease *lease = leases->len ? map64_remove(leases, seq) : NULL;
-    if (lease)
-        lease_free(lease);
+    if (!lease)
+        return;
+    clock_step_forget_lease(stream, seq);
+    lease_free(lease);
 }
 
 static void on_stored(Stream *stream, const StoreMsg *msg, uint64_t before, uint64_t seq) {
@@ -333,7 +359,7 @@ static void on_stored(Stream *stream, const StoreMsg *msg, uint64_t before, uint
 void lease_refresh(Lease *lease, int64_t now_ns, int64_t ttl_ns, Slice bind) {
     if (ttl_ns > 0)
         lease->ttl_ns = ttl_ns;
-    lease->due_ns = after(now_ns, lease->ttl_ns);
+    set_due(lease, after(now_ns, lease->ttl_ns));
     if (bind.len && !slice_equal(bind, lease->bind))
         set_bind(lease, bind);
     tend(lease);
@@ -377,7 +403,7 @@ static void restart(Stream *stream, int64_t now_ns) {
     void *value;
     for (size_t at = 0; map64_next(&stream->leases->by_seq, &at, &seq, &value);) {
         Lease *lease = value;
-        lease->due_ns = after(now_ns, lease->ttl_ns);
+        set_due(lease, after(now_ns, lease->ttl_ns));
     }
     if (stream_is_served(stream))
         start(stream);
@@ -426,18 +452,26 @@ static Status load(Stream *stream, Slice bytes) {
     return OK;
 }
 
-static void set_back(Stream *stream, int64_t now_ns) {
+static void set_back(Stream *stream, int64_t now_ns, Map64 *moved) {
     uint64_t seq;
     void *value;
     for (size_t at = 0; map64_next(&stream->leases->by_seq, &at, &seq, &value);) {
         Lease *lease = value;
         int64_t latest_ns = after(now_ns, lease->ttl_ns);
+        if (lease->due_ns > latest_ns && moved)
+            map64_put(moved, seq, stream);
         if (lease->due_ns > latest_ns)
             lease->due_ns = latest_ns;
         if (lease->unbound_ns != INT64_MAX && lease->unbound_ns > latest_ns)
             lease->unbound_ns = latest_ns;
         queue(stream, seq, ends_at(lease));
     }
+}
+
+static void undo_set_back(Stream *stream, uint64_t seq, int64_t from_ns) {
+    Lease *lease = lease_find(stream, seq);
+    lease->due_ns = after(from_ns, lease->ttl_ns);
+    queue(stream, seq, ends_at(lease));
 }
 
 const LeaseOps lease_ops = {
@@ -451,6 +485,7 @@ const LeaseOps lease_ops = {
     .apply_refresh = stream_apply_refresh,
     .propose_due = stream_propose_due,
     .set_back = set_back,
+    .undo_set_back = undo_set_back,
     .restart = restart,
     .start = start,
     .stop = stop,

@@ -5,7 +5,11 @@
  * end of one is an ordinary publish of a delete marker that the server makes, on the condition that
  * the lease is still what it was: a refresh that came before it wins. Whether somebody listens is
  * looked at by the home; after a start or the loss of a link the holder has the lease's time to
- * come back. */
+ * come back.
+ *
+ * The time of day can jump ahead, also when it was behind and is corrected. So the leader proposes
+ * an end only when the lease's time has passed on the monotonic clock too. Each replica notes that
+ * time as it applies or loads the lease. */
 #pragma once
 
 #include "bus/bus.h"
@@ -17,8 +21,9 @@ enum { LEASES_MAX = 1000000, LEASE_BIND_BYTES_MAX = 1024 };
 typedef struct Lease {
     uint64_t seq; /* the message's: the fencing number */
     int64_t ttl_ns;
-    int64_t due_ns;     /* when it ends; not for those that are bound */
-    int64_t unbound_ns; /* bound and nobody listens: when it ends; INT64_MAX = somebody does */
+    int64_t due_ns;         /* when it ends; not for those that are bound */
+    int64_t unbound_ns;     /* bound and nobody listens: when it ends; INT64_MAX = somebody does */
+    uint64_t held_until_ns; /* monotonic: this server proposes no end before */
     Stream *stream;
     InterestWatch watch;
     bool is_watched;

@@ -329,6 +329,108 @@ static void below_its_level_a_step_moves_a_touch_as_in_earlier_releases(void **s
     stream_free(stream);
 }
 
+/* Its first message is a lease of an hour. */
+static Stream *leased(void) {
+    Stream *stream = world_stream(CONFIG);
+    (void)world_request(stream, "s.a", "HW-Lease: 1h\n", "x");
+    return stream;
+}
+
+/* Only the time of day moves. */
+static void set_wall(int64_t ns) {
+    world.wall_ns += ns;
+    world.mono_ns -= (uint64_t)ns;
+}
+
+static void jump(Stream *stream, int64_t ns) {
+    set_wall(ns);
+    move_clock(stream, 0);
+}
+
+static void assert_lease_ends_in(Stream *stream, int64_t ns) {
+    pass(stream, 0);
+    pass(stream, ns - second_ns);
+    assert_non_null(lease_find(stream, 1));
+    pass(stream, 3 * second_ns);
+    assert_null(lease_find(stream, 1));
+    stream_free(stream);
+}
+
+static void a_lease_outlasts_a_clock_that_was_behind(void **state) {
+    Stream *stream = leased();
+    jump(stream, -year_ns);
+    pass(stream, 60 * second_ns);
+    set_wall(year_ns);
+    assert_lease_ends_in(stream, hour_ns - 60 * second_ns);
+}
+
+static void a_lease_that_was_refreshed_by_a_clock_behind_outlasts_the_correction(void **state) {
+    Stream *stream = leased();
+    jump(stream, -year_ns);
+    pass(stream, 60 * second_ns);
+    refresh(stream, LIT("s.a"), REFRESH_AS_BEFORE, "");
+    jump(stream, year_ns);
+    assert_lease_ends_in(stream, hour_ns);
+}
+
+static void a_lease_outlasts_a_clock_that_jumps_ahead(void **state) {
+    Stream *stream = leased();
+    jump(stream, year_ns);
+    assert_lease_ends_in(stream, hour_ns);
+}
+
+static void a_refresh_shortens_a_lease_by_both_clocks(void **state) {
+    Stream *stream = leased();
+    refresh(stream, LIT("s.a"), 10 * second_ns, "");
+    assert_lease_ends_in(stream, 10 * second_ns);
+}
+
+static void a_lease_by_a_clock_that_was_ahead_counts_from_the_correction(void **state) {
+    set_wall(year_ns);
+    Stream *stream = leased();
+    jump(stream, -year_ns);
+    assert_lease_ends_in(stream, hour_ns);
+}
+
+static void the_holder_of_a_bound_lease_has_its_time_though_the_clock_jumps(void **state) {
+    Stream *stream = world_stream(CONFIG);
+    (void)world_request(stream, "s.a", "HW-Lease: 1h\nHW-Lease-Bind: holder\n", "x");
+    lease_ops.stop(stream);
+    lease_ops.start(stream);
+    jump(stream, year_ns);
+    assert_lease_ends_in(stream, hour_ns);
+}
+
+static void checkpoints_keep_the_leases_that_a_step_has_moved(void **state) {
+    Stream *stream = leased();
+    const int64_t due_ns = lease_find(stream, 1)->due_ns;
+    jump(stream, -year_ns);
+    jump(stream, -year_ns);
+    set_wall(2 * year_ns + 60 * second_ns);
+    stream = reloaded(stream);
+    assert_int_equal(lease_find(stream, 1)->due_ns, due_ns - 2 * year_ns);
+    clock_step_on_entry(stream, &(Record){.type = RECORD_PUBLISH, .time_ns = world.wall_ns});
+    assert_int_equal(lease_find(stream, 1)->due_ns, due_ns);
+    stream_free(stream);
+}
+
+static void a_lease_that_was_refreshed_after_the_step_is_not_moved(void **state) {
+    Stream *stream = leased();
+    jump(stream, -hour_ns / 2);
+    refresh(stream, LIT("s.a"), REFRESH_AS_BEFORE, "");
+    move_clock(stream, hour_ns / 2);
+    assert_lease_ends_in(stream, hour_ns / 2);
+}
+
+static void below_its_level_a_step_moves_a_lease_as_in_earlier_releases(void **state) {
+    world.options.max_cluster_level = CAPACITY_LEVEL - 1;
+    Stream *stream = leased();
+    jump(stream, -year_ns);
+    jump(stream, year_ns);
+    assert_int_equal(lease_find(stream, 1)->due_ns, world.wall_ns - year_ns + hour_ns);
+    assert_lease_ends_in(stream, hour_ns); /* the leader waits all the same */
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, script_setup, script_teardown)
 
 int main(void) {
@@ -348,6 +450,15 @@ int main(void) {
         TEST(a_touch_after_the_step_is_not_moved),
         TEST(checkpoints_keep_the_touches_that_a_step_has_moved),
         TEST(below_its_level_a_step_moves_a_touch_as_in_earlier_releases),
+        TEST(a_lease_outlasts_a_clock_that_was_behind),
+        TEST(a_lease_that_was_refreshed_by_a_clock_behind_outlasts_the_correction),
+        TEST(a_lease_outlasts_a_clock_that_jumps_ahead),
+        TEST(a_refresh_shortens_a_lease_by_both_clocks),
+        TEST(a_lease_by_a_clock_that_was_ahead_counts_from_the_correction),
+        TEST(the_holder_of_a_bound_lease_has_its_time_though_the_clock_jumps),
+        TEST(checkpoints_keep_the_leases_that_a_step_has_moved),
+        TEST(a_lease_that_was_refreshed_after_the_step_is_not_moved),
+        TEST(below_its_level_a_step_moves_a_lease_as_in_earlier_releases),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

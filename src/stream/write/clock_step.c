@@ -78,6 +78,10 @@ void clock_step_forget_touch(ClockStep *step, uint64_t seq) {
             remove_shift(step, i);
 }
 
+void clock_step_forget_lease(Stream *stream, uint64_t seq) {
+    clock_step_forget_touch(&stream->parts->clock_step, seq);
+}
+
 /* INT64_MAX would mean that the message never expires. */
 static int64_t unshifted(const TouchShift *shift, int64_t due_ns) {
     return due_ns < INT64_MAX - shift->back_ns ? due_ns + shift->back_ns : INT64_MAX - 1;
@@ -109,7 +113,14 @@ static void set_refreshed(Stream *stream, int64_t back_ns, bool may_be_undone) {
         if (may_be_undone)
             map64_put(&shift.seqs, seq, stream);
     }
+    if (stream->leases)
+        stream->js->leases->set_back(stream, stream->applied_ns - back_ns,
+                                     may_be_undone ? &shift.seqs : NULL);
     add_shift(&stream->parts->clock_step, shift);
+}
+
+static bool is_lease(const Stream *stream, uint64_t seq) {
+    return stream->leases && stream->js->leases->has(stream, seq);
 }
 
 static void undo_reached_shifts(Stream *stream) {
@@ -120,7 +131,10 @@ static void undo_reached_shifts(Stream *stream) {
         const TouchShift *shift = &step->shifts[step->shift_count - 1];
         for (size_t at = 0; map64_next(&shift->seqs, &at, &seq, &unused);) {
             const void *given = map64_get(&stream->parts->expiry.given, seq);
-            move_due(stream, seq, unshifted(shift, (int64_t)(intptr_t)given));
+            if (given)
+                move_due(stream, seq, unshifted(shift, (int64_t)(intptr_t)given));
+            if (is_lease(stream, seq))
+                stream->js->leases->undo_set_back(stream, seq, shift->from_ns);
         }
         remove_shift(step, step->shift_count - 1);
     }
@@ -152,8 +166,6 @@ void clock_step_on_entry(Stream *stream, const Record *record) {
     consumer_set_on_clock_back(stream->consumers, stream->applied_ns, time_ns);
     if (stream->serving != stream->consumers)
         consumer_set_on_clock_back(stream->serving, stream->applied_ns, time_ns);
-    if (stream->leases)
-        stream->js->leases->set_back(stream, time_ns);
     if (parts->schedules)
         schedules_set_back(stream, stream->applied_ns, time_ns);
     stream->applied_ns = time_ns;
@@ -201,7 +213,7 @@ void clock_step_save_shifts(Stream *stream, Buf *out) {
     }
 }
 
-/* A message has no given due if it was lost with its index file. */
+/* A message has neither a given due nor a lease if it was lost with its index file. */
 static bool load_shift(Stream *stream, Slice *from) {
     TouchShift shift = {0};
     uint64_t count, seq;
@@ -209,7 +221,7 @@ static bool load_shift(Stream *stream, Slice *from) {
         shift.back_ns <= 0 || !packed_read_u64(from, &count))
         return false;
     for (; count && packed_read_u64(from, &seq); count--)
-        if (map64_get(&stream->parts->expiry.given, seq))
+        if (map64_get(&stream->parts->expiry.given, seq) || is_lease(stream, seq))
             map64_put(&shift.seqs, seq, stream);
     add_shift(&stream->parts->clock_step, shift);
     return count == 0;

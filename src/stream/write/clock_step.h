@@ -8,7 +8,8 @@
  * replica of an older release would differ.
  *
  * A touch has no time of its own, so a step moves its due back by as much as the clock went. With
- * RECORD_KEEPS_TOUCHES that is undone when an entry reaches the time at which the step began.
+ * RECORD_KEEPS_TOUCHES that is undone when an entry reaches the time at which the step began, and
+ * so is what the step did to leases.
  */
 #pragma once
 
@@ -23,7 +24,7 @@ enum { RECORD_KEEPS_TOUCHES = 0x20 };
 /* A further step back makes the oldest one final. */
 enum { TOUCH_SHIFTS_MAX = 8 };
 
-/* A step that has moved the dues of touched messages, and may yet be undone. */
+/* A step that has moved the dues of touched messages or leases, and may yet be undone. */
 typedef struct TouchShift {
     int64_t from_ns, back_ns;
     Map64 seqs; /* a set, never empty; a message leaves it when it is removed or touched again */
@@ -41,7 +42,7 @@ typedef struct ClockStep {
 
 /* For when no message is left. */
 void clock_step_forget_all(ClockStep *step);
-/* The due that a touch gave the message holds no longer. */
+/* The due that a touch or a lease gave the message holds no longer. */
 void clock_step_forget_touch(ClockStep *step, uint64_t seq);
 /* What the given due of a message will be once an entry of now_ns is applied. */
 int64_t clock_step_given_ns(const Stream *stream, uint64_t seq, int64_t given_ns, int64_t now_ns);
@@ -56,7 +57,7 @@ bool clock_step_matters(const Stream *stream);
  * clock has no part in it: all replicas must see the same steps. */
 int64_t clock_step_reached_ns(const Stream *stream);
 
-/* Sections of the stream's checkpoint. The shifts are loaded after the given dues. */
+/* Sections of the stream's checkpoint. The shifts are loaded after the given dues and leases. */
 void clock_step_save(Stream *stream, Buf *out);
 MUST_CHECK Status clock_step_load(Stream *stream, Slice bytes);
 void clock_step_save_shifts(Stream *stream, Buf *out);

@@ -28,8 +28,11 @@ typedef struct LeaseOps {
     void (*apply_refresh)(Stream *stream, const Record *record, ApiCall *call);
     /* Proposes one by which seq, the subject's last message, expires then; INT64_MAX: never. */
     void (*propose_due)(Stream *stream, Slice subject, uint64_t seq, int64_t due_ns);
-    /* The clock was ahead: what was refreshed later than now_ns counts as refreshed then. */
-    void (*set_back)(Stream *stream, int64_t now_ns);
+    /* The clock went back: what was refreshed later than now_ns counts as refreshed then. Its
+     * sequences are added to moved, unless that is NULL. */
+    void (*set_back)(Stream *stream, int64_t now_ns, Map64 *moved);
+    /* The clock is back at from_ns, where that step began: lease seq counts as refreshed then. */
+    void (*undo_set_back)(Stream *stream, uint64_t seq, int64_t from_ns);
     /* A mirror is promoted: its leases, which have rested, count as refreshed at now_ns. */
     void (*restart)(Stream *stream, int64_t now_ns);
     /* After recovery: looks who listens, sets the timer. */
@@ -45,6 +48,11 @@ typedef struct LeaseOps {
 
 /* Whether a restored or mirrored message with these headers is to be a lease in this stream. */
 bool stream_copy_is_leased(const Stream *stream, const PubHeaders *ask);
+
+/* ---- clock_step.c ---- */
+
+/* Lease seq has another due, or is gone, so no earlier step of the clock is undone for it. */
+void clock_step_forget_lease(Stream *stream, uint64_t seq);
 
 /* ---- stream_limits.c ---- */
 
