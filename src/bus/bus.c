@@ -44,6 +44,7 @@ Bus *bus_new(Worker *home, const Slice *account_names, size_t account_count) {
     list_init(&bus->generations.syncs);
     congestion_init(bus);
     watches_init(bus);
+    stream_interest_init(bus);
     imports_init(bus);
     home->bus = bus;
     return bus;
@@ -57,6 +58,7 @@ void bus_free(Bus *bus) {
     exchange_done(bus);
     congestion_done(bus);
     imports_done(bus);
+    stream_interest_done(bus);
     task_cancel(&bus->watch_task);
     for (size_t i = 0; i < bus->account_count; i++) {
         Account *account = bus->accounts[i];
@@ -239,6 +241,8 @@ void sub_remove(Sub *sub) {
     ASSERT(!(sub->flags & SUB_GONE));
 
     congestion_forget_sub(sub);
+    if (sub->cookie && (sub->port->ops->kind == PORT_STREAM || sub->port->ops->kind == PORT_PEER))
+        sub_set_of_stream(sub, false);
     if (sub->flags & SUB_SHADOWED)
         shadows_remove(sub);
     if (!(sub->flags & SUB_LINKED)) {

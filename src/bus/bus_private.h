@@ -10,6 +10,7 @@
 #include "bus/generation.h"
 #include "bus/import_private.h"
 #include "bus/interest.h"
+#include "bus/stream_interest.h"
 
 enum { BUS_SYSTEM_ACCOUNT = 1 };
 
@@ -22,7 +23,10 @@ struct Account {
     Interest interest;
     Map watches; /* subject -> first InterestWatch */
     InterestTap *taps;
-    uint64_t lost_ns; /* see account_lost_ns */
+    uint64_t lost_ns;    /* see account_lost_ns */
+    Map stream_subjects; /* these three belong to stream_interest.c */
+    struct GapIndex *gap_index;
+    StreamTap *stream_tap;
     Mapping **mappings;
     size_t mapping_count;
     Map literal_mappings; /* from -> the first Mapping */
@@ -52,6 +56,8 @@ struct Bus {
     bool is_losing;             /* see account_is_losing; also for the shadows in other accounts */
     Slice api_domain;           /* see extensions_set_domain */
     Imports imports;
+    List gaps; /* stream_interest.c: of all accounts, the oldest first */
+    Timer gap_timer;
 };
 
 /* A subscription that an import makes. flags: with SUB_SHADOW or SUB_IMPORT. */
@@ -75,6 +81,11 @@ void watches_init(Bus *bus);
 /* A watch or a tap comes (1) or goes (-1). Only these act on a change of interest, so a worker
  * without any sleeps through the changes of other workers. */
 void watches_count(Bus *bus, int delta);
+
+void stream_interest_init(Bus *bus);
+void stream_interest_done(Bus *bus);
+/* A stream's subscription comes or goes, on any worker. */
+void stream_interest_count(Account *account, Slice subject, bool is_of_peer, bool comes);
 
 /* subject: the one that the message is judged by. */
 static inline bool message_is_denied(const Message *message, Shared *denials, Slice subject,

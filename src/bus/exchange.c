@@ -13,6 +13,7 @@
  * threads of one process. */
 typedef enum ItemKind {
     ITEM_INTEREST,
+    ITEM_STREAM_INTEREST,
     ITEM_STREAM_COMES,
     ITEM_LEAVING,
     ITEM_MESSAGE,
@@ -24,7 +25,7 @@ typedef struct Item {
     uint32_t size;
     uint16_t account;
     uint8_t kind;
-    bool flag; /* is_congested, is_unrouted, has_leaving_ports */
+    bool flag; /* is_congested, is_unrouted, is_of_peer, has_leaving_ports */
 } Item;
 
 typedef struct InterestItem {
@@ -156,12 +157,12 @@ static void *add_item(Bus *bus, unsigned to, size_t size, ItemKind kind, const A
 
     /* New mail sets off a due fence too. That must come before the check below, or the next item
      * would close the new mail along with what the fence has posted. */
-    if ((kind != ITEM_INTEREST && kind != ITEM_STREAM_COMES) || peer->open == NULL)
+    const bool is_interest = kind == ITEM_INTEREST || kind == ITEM_STREAM_INTEREST;
+    if ((!is_interest && kind != ITEM_STREAM_COMES) || peer->open == NULL)
         worker_fence_now(bus->home);
     if (exchange->has_open && exchange->opened_in != worker_mailings(bus->home))
         close_all(bus);
-    const WakeReason reason =
-        kind == ITEM_INTEREST ? reason_for_interest(bus, peer, size) : WAKE_ALWAYS;
+    const WakeReason reason = is_interest ? reason_for_interest(bus, peer, size) : WAKE_ALWAYS;
     ExchangeMail *mail = peer->open;
     if (mail != NULL) {
         worker_add_wake_reason(bus->home, bus->home->all[to], reason);
@@ -233,17 +234,17 @@ static bool takes_part(const Bus *bus, unsigned worker) {
     return worker != home->index && (worker < home->count || home->all[worker]->bus != NULL);
 }
 
-void exchange_send_interest(Account *account, Slice subject, Slice queue, Shared *denials,
-                            int64_t delta, bool is_unrouted) {
+static void send_change(Account *account, ItemKind kind, Slice subject, Slice queue,
+                        Shared *denials, int64_t delta, bool flag) {
     Bus *bus = account->bus;
     for (unsigned i = 0; i < bus->exchange.peer_count; i++) {
         if (!takes_part(bus, i))
             continue;
-        InterestItem *item = add_item(
-            bus, i, offsetof(InterestItem, text) + subject.len + queue.len, ITEM_INTEREST, account);
+        InterestItem *item =
+            add_item(bus, i, offsetof(InterestItem, text) + subject.len + queue.len, kind, account);
         item->delta = delta;
         item->is_lost = bus->is_losing;
-        item->item.flag = is_unrouted;
+        item->item.flag = flag;
         item->denials = denials ? shared_ref(denials) : NULL;
         item->subject_len = (uint16_t)subject.len;
         item->queue_len = (uint16_t)queue.len;
@@ -252,6 +253,16 @@ void exchange_send_interest(Account *account, Slice subject, Slice queue, Shared
         note_sent(bus, i, item->item.size, EXCHANGE_INTEREST_DELIVERIES);
     }
     worker_fence(bus->home);
+}
+
+void exchange_send_interest(Account *account, Slice subject, Slice queue, Shared *denials,
+                            int64_t delta, bool is_unrouted) {
+    send_change(account, ITEM_INTEREST, subject, queue, denials, delta, is_unrouted);
+}
+
+void exchange_send_stream_interest(Account *account, Slice subject, bool is_of_peer, bool comes) {
+    send_change(account, ITEM_STREAM_INTEREST, subject, (Slice){0}, NULL, comes ? 1 : -1,
+                is_of_peer);
 }
 
 void exchange_send_leaving(Bus *bus, bool has_leaving_ports) {
@@ -405,6 +416,11 @@ void mail_credit_return(Worker *here, const Worker *from, uint32_t units) {
     send_credit_if_due(here->bus, from->index);
 }
 
+static void note_change_processed(Bus *bus, unsigned from, const InterestItem *item) {
+    bus->exchange.peers[from].uncredited.changes++;
+    note_processed(bus, from, item->item.size, EXCHANGE_INTEREST_DELIVERIES);
+}
+
 static void on_interest(Account *account, unsigned from, const InterestItem *item) {
     Slice subject = slice_from(item->text, item->subject_len);
     Slice queue = slice_from(item->text + item->subject_len, item->queue_len);
@@ -415,8 +431,13 @@ static void on_interest(Account *account, unsigned from, const InterestItem *ite
     account->bus->is_losing = item->is_lost;
     watches_tell_of_worker(account, subject, queue, item->delta);
     account->bus->is_losing = false;
-    account->bus->exchange.peers[from].uncredited.changes++;
-    note_processed(account->bus, from, item->item.size, EXCHANGE_INTEREST_DELIVERIES);
+    note_change_processed(account->bus, from, item);
+}
+
+static void on_stream_interest(Account *account, unsigned from, const InterestItem *item) {
+    stream_interest_count(account, slice_from(item->text, item->subject_len), item->item.flag,
+                          item->delta > 0);
+    note_change_processed(account->bus, from, item);
 }
 
 static void on_message(Account *account, unsigned from, const MessageItem *item) {
@@ -480,6 +501,9 @@ static void on_item(Bus *bus, unsigned from, const Item *item) {
     switch ((ItemKind)item->kind) {
     case ITEM_INTEREST:
         on_interest(account, from, (const void *)item);
+        return;
+    case ITEM_STREAM_INTEREST:
+        on_stream_interest(account, from, (const void *)item);
         return;
     case ITEM_STREAM_COMES:
         watches_tell_of_stream(account);

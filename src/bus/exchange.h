@@ -92,6 +92,9 @@ void exchange_done(Bus *bus);
 void exchange_send_interest(Account *account, Slice subject, Slice queue, Shared *denials,
                             int64_t delta, bool is_unrouted);
 
+/* To all: stream_interest_count. */
+void exchange_send_stream_interest(Account *account, Slice subject, bool is_of_peer, bool comes);
+
 /* To all: whether this worker has ports that are leaving. */
 void exchange_send_leaving(Bus *bus, bool has_leaving_ports);
 

@@ -3,7 +3,7 @@ bus_sources = files(
   'extensions.c', 'forwards.c', 'group_parts.c', 'import.c', 'interest.c', 'latency.c', 'mapping.c',
   'match_cache.c', 'message.c', 'publish.c', 'query.c', 'ref_table.c', 'reroute.c', 'response.c',
   'service.c', 'shadow.c', 'subject_interest.c', 'trace.c', 'trace_report.c', 'unheard.c',
-  'generation.c', 'request.c', 'watch.c',
+  'generation.c', 'request.c', 'stream_interest.c', 'watch.c',
 )
 bus_lib = static_library('bus', bus_sources, include_directories: inc, dependencies: [base_dep, proto_dep, io_dep])
 bus_dep = declare_dependency(link_with: bus_lib, include_directories: inc, dependencies: [base_dep, proto_dep, io_dep])

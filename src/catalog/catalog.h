@@ -32,8 +32,6 @@ const StreamConfig *catalog_config_of(const Catalog *catalog, uint32_t group);
 /* Whether that literal subject belongs to a stream that may soon have a leader: one with several
  * replicas or on another server that is online, or any while this server starts. */
 bool catalog_expects_leader(const Catalog *catalog, Slice account, Slice subject);
-/* Whether a stream may take that literal subject by a pattern that begins with a wildcard. */
-bool catalog_has_wildcard_for(const Catalog *catalog, Slice account, Slice subject);
 /* Whether a stream takes that subject, and answers its publishers. */
 bool catalog_acks_subject(const Catalog *catalog, Slice account, Slice subject);
 

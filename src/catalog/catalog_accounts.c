@@ -63,17 +63,6 @@ bool catalog_expects_leader(const Catalog *catalog, Slice account, Slice subject
                                         is_starting ? has_any : has_coming_leader, (void *)catalog);
 }
 
-static bool may_begin_with_wildcard(void *cookie, FilterNode *node) {
-    (void)cookie;
-    return node->slots.len > 0 &&
-           (node->text_len == 0 || node->text[0] == '*' || node->text[0] == '>');
-}
-
-bool catalog_has_wildcard_for(const Catalog *catalog, Slice account, Slice subject) {
-    AccountAssets *assets = map_get(&catalog->accounts, account);
-    return assets && filter_index_visit(&assets->subjects, subject, may_begin_with_wildcard, NULL);
-}
-
 static bool has_acks(void *cookie, FilterNode *node) {
     (void)cookie;
     for (size_t i = 0; i < node->slots.len; i++)

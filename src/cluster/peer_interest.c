@@ -34,6 +34,10 @@ static void tell(PeerPort *peer, Slice subject, Slice queue, Slice origin, uint6
 /* No members in this queue group, ahead of the end of plain interest, means sub_remove_lost. */
 static const Slice lost_queue = LIT("$HW.LOST");
 
+/* No members in these, behind plain interest, means sub_set_of_stream. Earlier releases ignore
+ * that, and no client can name such a group. */
+static const Slice stream_queue = LIT("$HW STREAM"), no_stream_queue = LIT("$HW NO STREAM");
+
 static void tell_change(PeerPort *peer, Slice subject, Slice queue, Slice origin, uint64_t before,
                         uint64_t after) {
     if (!queue.len && before && !after && account_is_losing(peer->account->account))
@@ -68,6 +72,12 @@ static void on_stream_comes(InterestTap *tap) {
     const PeerAccount *account = CONTAINER_OF(tap, PeerAccount, tap);
     for (size_t i = 0; i < account->peers.len; i++)
         link_ping(account->peers.at[i]->lane->link);
+}
+
+static void on_stream_changed(StreamTap *tap, Slice subject, bool is_own) {
+    const PeerAccount *account = CONTAINER_OF(tap, PeerAccount, stream_tap);
+    for (size_t i = 0; i < account->peers.len; i++)
+        tell(account->peers.at[i], subject, is_own ? stream_queue : no_stream_queue, (Slice){0}, 0);
 }
 
 /* ---- interest of this server's leafnodes ---- */
@@ -114,6 +124,7 @@ static void on_server_changed(InterestTap *tap, const Sub *sub, uint32_t before,
 
 void peer_account_init(PeerAccount *account, PeerPorts *ports, Account *bus_account) {
     *account = (PeerAccount){.tap = {on_changed, on_server_changed, on_stream_comes, NULL},
+                             .stream_tap = {on_stream_changed},
                              .ports = ports,
                              .account = bus_account};
 }
@@ -134,6 +145,8 @@ static void tell_local(void *cookie, Slice subject, Slice queue, uint64_t count)
     if (count == 0 && hidden && peer->lane->has_relayed) /* a reload has given it JetStream */
         tell(peer, subject, queue, (Slice){0}, 0);
     tell_count(peer, subject, queue, (Slice){0}, count);
+    if (!queue.len && stream_interest_is_own(peer->account->account, subject))
+        tell(peer, subject, stream_queue, (Slice){0}, 0);
 }
 
 static void tell_of_leafnode(void *cookie, Sub *sub) {
@@ -204,6 +217,13 @@ static Sub *find_sub(PeerPort *peer, const InterestFrame *frame) {
 
 void peer_on_interest(PeerPort *peer, const InterestFrame *frame) {
     Account *account = peer->account->account;
+    const bool is_of_stream = slice_equal(frame->queue, stream_queue);
+    if (frame->members == 0 && (is_of_stream || slice_equal(frame->queue, no_stream_queue))) {
+        Sub *plain = find_sub(peer, &(InterestFrame){.subject = frame->subject});
+        if (plain)
+            sub_set_of_stream(plain, is_of_stream);
+        return;
+    }
     Sub *sub = find_sub(peer, frame);
     if (frame->members == 0) {
         const bool is_lost = !sub && slice_equal(frame->queue, lost_queue);

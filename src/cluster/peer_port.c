@@ -88,8 +88,10 @@ static PeerPort *port_new(PeerLane *lane, PeerAccount *account, uint32_t number)
     peer->lane = lane;
     peer->account = account;
     peer->number = number;
-    if (account->peers.len == 0)
+    if (account->peers.len == 0) {
         account_add_tap(account->account, &account->tap);
+        account_set_stream_tap(account->account, &account->stream_tap);
+    }
     vec_push(&account->peers, peer);
     return peer;
 }
@@ -211,8 +213,10 @@ static void leave(PeerPort *peer) {
     while (account->peers.at[at] != peer)
         at++;
     vec_remove_unordered(&account->peers, at);
-    if (account->peers.len == 0)
+    if (account->peers.len == 0) {
         account_remove_tap(account->account, &account->tap);
+        account_set_stream_tap(account->account, NULL);
+    }
     peer->lane = NULL;
     peer_congestion_done(peer);
     bus_port_drained(&peer->port);

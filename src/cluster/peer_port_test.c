@@ -9,6 +9,7 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "base/vec.h"
+#include "bus/stream_interest.h"
 #include "cluster/peer_port.h"
 #include "proto/subject.h"
 #include "rig/wrap.h"
@@ -633,6 +634,72 @@ static bool on_is_congested(Port *port) {
 static const PortOps stream_ops = {
     .kind = PORT_STREAM, .deliver = on_deliver, .is_congested = on_is_congested};
 
+static Sub *lead(Fixture *fixture, unsigned node, unsigned worker, const char *subject) {
+    Client *stream = client_at(fixture, node, worker, 1);
+    stream->port.ops = &stream_ops;
+    is_stream_congested = false;
+    Sub *sub = subscribe(stream, subject, "");
+    sub_set_of_stream(sub, true);
+    return sub;
+}
+
+/* A bit for each server whose workers all miss a stream for that subject. */
+static unsigned missed_by(Fixture *fixture, const char *literal) {
+    unsigned servers = 0;
+    settle(fixture);
+    for (unsigned n = 0; n < SERVERS; n++) {
+        unsigned count = 0;
+        for (unsigned i = 0; i < WORKERS; i++)
+            count += stream_interest_is_missing(account_on(&fixture->nodes[n], i, 0),
+                                                slice_of_text(literal));
+        assert_true(count == 0 || count == WORKERS);
+        servers |= (count ? 1u : 0) << n;
+    }
+    return servers;
+}
+
+static void no_other_subscriber_hides_that_a_stream_has_left(void **state) {
+    Fixture *fixture = *state;
+    for (unsigned n = 0; n < SERVERS; n++) {
+        (void)subscribe(client_at(fixture, n, 0, 0), "orders.>", "");
+        (void)subscribe(client_at(fixture, n, 1, 0), ">", "");
+    }
+    for (unsigned i = 0; i < SERVERS * WORKERS; i++) {
+        Sub *sub = lead(fixture, i / WORKERS, i % WORKERS, "orders.>");
+        assert_int_equal(missed_by(fixture, "orders.1"), 0);
+        assert_false(stream_interest_has_gaps(account_on(&fixture->nodes[0], 0, 0)));
+        sub_remove(sub);
+        assert_int_equal(missed_by(fixture, "orders.1"), 7);
+        assert_int_equal(missed_by(fixture, "other"), 0);
+    }
+}
+
+static void a_lost_link_leaves_a_gap_until_it_is_back(void **state) {
+    Fixture *fixture = *state;
+    (void)lead(fixture, 1, 1, "orders.>");
+    for (unsigned round = 0; round < 2; round++) {
+        assert_int_equal(missed_by(fixture, "orders.1"), 0);
+        part(fixture, 0, 1);
+        assert_int_equal(missed_by(fixture, "orders.1"), 1);
+        join(fixture, 0, 1);
+    }
+}
+
+static void a_successor_or_new_subjects_leave_no_gap(void **state) {
+    Fixture *fixture = *state;
+    Sub *first = lead(fixture, 0, 0, "orders.>"), *second = lead(fixture, 1, 1, "orders.>");
+    settle(fixture);
+    sub_remove(first);
+    assert_int_equal(missed_by(fixture, "orders.1"), 0);
+    (void)lead(fixture, 1, 1, "orders.*");
+    sub_remove(second);
+    assert_int_equal(missed_by(fixture, "orders.1"), 0);
+    assert_int_equal(missed_by(fixture, "orders.1.paid"), 7);
+    for (unsigned i = 0; i < WORKERS; i++)
+        stream_interest_end_gaps(account_on(&fixture->nodes[2], i, 0), LIT("orders.1.paid"));
+    assert_int_equal(missed_by(fixture, "orders.1.paid"), 3);
+}
+
 static Client *congested_stream(Fixture *fixture, unsigned worker) {
     Client *stream = client_at(fixture, 1, worker, 1);
     stream->port.ops = &stream_ops;
@@ -871,6 +938,9 @@ int main(void) {
         TEST(other_servers_get_the_share_of_members_that_leave),
         TEST(what_is_on_its_way_to_a_member_that_left_goes_to_another),
         TEST(nothing_is_rerouted_to_a_client_without_echo),
+        TEST(no_other_subscriber_hides_that_a_stream_has_left),
+        TEST(a_lost_link_leaves_a_gap_until_it_is_back),
+        TEST(a_successor_or_new_subjects_leave_no_gap),
         TEST(publishers_wait_for_a_stream_on_another_server),
         TEST(nobody_waits_for_a_server_that_is_gone),
         TEST(accounts_are_apart_and_may_come_later),

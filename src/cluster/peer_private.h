@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/vec.h"
 #include "bus/generation.h"
+#include "bus/stream_interest.h"
 #include "cluster/peer_port.h"
 #include "proto/bus_frame.h"
 
@@ -90,7 +91,8 @@ struct PeerLane {
 
 /* An account on its home. */
 struct PeerAccount {
-    InterestTap tap; /* listens while there are ports */
+    InterestTap tap; /* both listen while there are ports */
+    StreamTap stream_tap;
     PeerPorts *ports;
     Account *account;
     VEC(PeerPort *) peers;

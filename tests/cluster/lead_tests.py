@@ -8,6 +8,7 @@ import time
 
 import nats
 from lib.cluster.connections import clustered, connect, leader_of
+from lib.cluster.levels import OWN_LEVEL, until_level
 from lib.cluster.replicas import create_filled, error_of, peers_of
 from lib.cluster.replicated import create, publish, three
 from lib.cluster.rig import ask, healthy_cluster, store
@@ -171,8 +172,9 @@ def publishes_between_two_leaders_wait_and_keep_their_order(context):
 
 
 @test(only_ours=True)
-def a_publish_without_a_reply_waits_for_the_next_leader_beside_a_subscriber_of_everything(context):
+def a_publish_without_a_reply_waits_for_the_next_leader_beside_other_subscribers(context):
     with healthy_cluster(context.binary) as cluster:
+        until_level(cluster, OWN_LEVEL)
         leader, follower = led_stream_and_follower(cluster)
         third = next(member for member in cluster if member not in (leader, follower))
         with follower.wire() as wire, follower.wire() as listener, leader.wire() as witness:
@@ -189,6 +191,7 @@ def a_publish_without_a_reply_waits_for_the_next_leader_beside_a_subscriber_of_e
             until(lambda: not has_witness(), "the loss of the link")
             until(lambda: wire.request("gone", timeout=0.1), "no responders on the publisher's worker")
             listener.sub(">")
+            listener.sub("S")
             listener.flush()
             wire.pub("S", "between")
             third.signal(signal.SIGCONT)

@@ -1,6 +1,8 @@
 /* Leaders that go while clients publish: at a request, or because of their disk. */
+#include "bus/stream_interest.h"
 #include "catalog/health/diagnosis.h"
 #include "cluster_stage.h"
+#include "stream/client/requests.h"
 #include "stream/write/handoff.h"
 
 enum { SLOW_MS = 1000, HAND_OVER_MS = 10 * 1000, FAR_MS = 125 };
@@ -115,6 +117,71 @@ static void far_step_downs_store_each_publish(void) {
     }
     finish_with_all_stored(true);
 }
+
+/* ---- a leader that dies ---- */
+
+static bool is_missed_on(unsigned n) {
+    return stream_interest_is_missing(bus_account(server_enter(n)->home->bus, 0), LIT("s0.0"));
+}
+
+static void ignore_task(Task *task) {
+}
+
+static void note_stored(void *cookie, const Answer *answer) {
+    if (answer->error.len)
+        seed_fail("a store fails: %.*s", SLICE_ARG(answer->error));
+    *(uint64_t *)cookie = answer->seq;
+}
+
+/* MQTT stores its messages so. */
+static void own_stores_wait_for_the_next_leader_beside_a_subscriber(void) {
+    enum { STORES = 3 };
+    static Requests requests;
+    static Job job;
+    uint64_t seqs[STORES] = {0};
+    char payload[PAYLOAD_BYTES_MAX];
+
+    begin(3);
+    listen_on(pick(2) ? b : c);
+    world_run(RETRY_MS);
+    server_end(a, END_KILL);
+    for (const uint64_t until_ms = world.now_ms + FAILOVER_MS; !is_missed_on(b); world_step(1))
+        if (world.now_ms > until_ms)
+            seed_fail("n%u sees no gap", b);
+    Worker *home = server_enter(b)->home;
+    requests_init(&requests, home, bus_account(home->bus, 0), "own.", (Slice){0},
+                  (uint64_t)ELECTIONS_MS * NS_PER_MS);
+    job_init(&job, &requests, ignore_task);
+    for (unsigned i = 0; i < STORES; i++) {
+        Value *value = &ledger.values[ledger.value_count++];
+        *value = (Value){.book = book};
+        job_store(&job, note_stored, &seqs[i], LIT("store"),
+                  &(Message){.subject = LIT("s0.0"),
+                             .payload = slice_of_text(ledger_payload(value, payload))});
+    }
+    world_run(ELECTIONS_MS + RETRY_MS);
+    for (unsigned i = 0; i < STORES; i++)
+        if (seqs[i] != seqs[0] + i || !seqs[i])
+            seed_fail("store %u has the sequence %" PRIu64, i, seqs[i]);
+    (void)server_enter(b);
+    requests_done(&requests);
+    cluster_finish();
+}
+
+static void gap_ends_when_no_leader_comes(void) {
+    begin(3);
+    server_end(c, END_KILL);
+    server_end(a, END_KILL);
+    world_run(FAILOVER_MS);
+    if (!is_missed_on(b))
+        seed_fail("n%u sees no gap", b);
+    world_run(STREAM_GAP_NS / NS_PER_MS);
+    if (stream_interest_has_gaps(bus_account(server_enter(b)->home->bus, 0)))
+        seed_fail("the gap stays");
+    cluster_finish();
+}
+
+/* ---- handoffs that fail ---- */
 
 static HandoffState state_on(unsigned n) {
     return handoff_state(server_stream(n, book->name));
@@ -342,6 +409,8 @@ static void leader_stays_through_long_syncs_and_far_links(void) {
 const ClusterScenario cluster_handoff_scenarios[] = {
     SCENARIO(step_downs_store_each_publish),
     SCENARIO(far_step_downs_store_each_publish),
+    SCENARIO(own_stores_wait_for_the_next_leader_beside_a_subscriber),
+    SCENARIO(gap_ends_when_no_leader_comes),
     SCENARIO(successor_fails_in_a_handoff),
     SCENARIO(successor_is_elected_after_a_failed_handoff),
     SCENARIO(failed_transfer_ends_before_the_cluster_settles),

@@ -1,18 +1,18 @@
-/* A publish to a stream that is between two leaders reaches nobody. It is stored nowhere, so the
- * server may keep it and publish it again when the next leader has subscribed. The client is not
- * read meanwhile, which keeps its order. Only the catalog knows the subjects of streams, so the
- * server asks there first, unless the prefix filter rules the subject out. The stream may lie in
- * another account, behind a service import.
+/* A publish to a stream that is between two leaders would be stored nowhere. So the server keeps
+ * it, and publishes it when the next leader has subscribed. The client is not read meanwhile, which
+ * keeps its order. Only the catalog knows whether a leader will come, so the server asks there
+ * first, unless the prefix filter rules the subject out. The stream may lie in another account,
+ * behind a service import.
  *
- * Usually a request shows such a gap by finding no receiver. Just after a link was lost, the server
- * looks before it publishes. So a message without a reply subject waits too, and a subscriber of
- * ">" does not hide the gap.
+ * The server sees such a gap before it publishes (bus/stream_interest.h), so the other subscribers
+ * get the message once, when the stream does. A request also shows a gap by finding no receiver.
  *
  * A server that has just started knows neither all streams nor all subscribers, so there every
  * request without a receiver waits. */
 #include "base/hash.h"
 #include "base/mem.h"
 #include "bus/import.h"
+#include "bus/stream_interest.h"
 #include "catalog/catalog.h"
 #include "front/client/client_private.h"
 #include "journal/raft/replica.h"
@@ -25,19 +25,18 @@
 #define IMPATIENT_NS ((uint64_t)30 * NS_PER_S)
 /* So long the catalog is not asked again about the last subject that belongs to no stream. */
 #define PLAIN_NS ((uint64_t)1 * NS_PER_S)
-/* So long after the loss of a link, its server's streams may lack a leader. */
-#define AFTER_LOSS_NS ((uint64_t)3 * NS_PER_S)
+/* The catalog is asked so often during a gap: it may learn late that the stream was deleted. */
+#define ASK_NS ((uint64_t)20 * NS_PER_MS)
 
 struct LeaderWait {
     Client *client;
     Timer timer;
     Message message; /* in bytes */
     Buf bytes;
-    uint64_t until_ns, impatient_until_ns;
+    uint64_t until_ns, impatient_until_ns, ask_ns;
     uint64_t plain_hash, plain_until_ns;
     bool awaits_catalog;
-    bool is_unpublished;       /* other subscribers get it, even if no stream comes */
-    bool needs_named_interest; /* a subscription that begins with a wildcard is not the stream's */
+    bool is_unpublished; /* other subscribers get it, even if no stream comes */
 };
 
 /* To the catalog's worker and back. */
@@ -45,7 +44,7 @@ typedef struct Question {
     Mail mail;
     Clients *clients;
     uint64_t cid;
-    bool expects_leader, has_wildcard;
+    bool expects_leader;
     size_t account, subject_len;
     char subject[];
 } Question;
@@ -94,6 +93,12 @@ static bool awaits_catalog(const Worker *home) {
     return home->jetstream && jetstream_awaits_catalog(home->jetstream);
 }
 
+/* A leader of an earlier release does not say that its subscriptions are a stream's. */
+static bool is_in_gap(const Worker *home, Destination to) {
+    return stream_interest_is_missing(to.account, to.subject) && home->jetstream &&
+           jetstream_has_level(home->jetstream, CAPACITY_LEVEL);
+}
+
 static void look(Timer *timer) {
     LeaderWait *wait = CONTAINER_OF(timer, LeaderWait, timer);
     Client *client = wait->client;
@@ -102,17 +107,18 @@ static void look(Timer *timer) {
 
     if (to.subject.len == 0) { /* a reload has changed the imports */
         give_up(wait);
-    } else if (wait->needs_named_interest ? bus_has_named_interest(to.account, to.subject)
-                                          : bus_has_interest(to.account, to.subject)) {
+    } else if (!is_in_gap(home, to) && bus_has_interest(to.account, to.subject)) {
         publish(wait);
     } else if (wait->awaits_catalog && !awaits_catalog(home)) {
         wait->awaits_catalog = false;
         ask_catalog(client, to);
-    } else if (home->now_ns < wait->until_ns) {
-        timer_set(home, timer, home->now_ns + LOOK_NS);
-    } else {
+    } else if (home->now_ns >= wait->until_ns) {
         wait->impatient_until_ns = home->now_ns + IMPATIENT_NS;
         give_up(wait);
+    } else if (wait->is_unpublished && home->now_ns >= wait->ask_ns) {
+        ask_catalog(client, to);
+    } else {
+        timer_set(home, timer, home->now_ns + LOOK_NS);
     }
 }
 
@@ -122,10 +128,13 @@ static void on_answer(Worker *here, Mail *mail) {
     LeaderWait *wait = client ? client->leader_wait : NULL;
 
     if (wait && question->expects_leader) {
-        wait->until_ns = wait_end_ns(here);
-        wait->needs_named_interest = wait->is_unpublished && !question->has_wildcard;
+        if (!wait->ask_ns)
+            wait->until_ns = wait_end_ns(here);
+        wait->ask_ns = here->now_ns + ASK_NS;
         look(&wait->timer);
     } else if (wait) {
+        stream_interest_end_gaps(bus_account(here->bus, question->account),
+                                 slice_from(question->subject, question->subject_len));
         wait->plain_hash = hash_slice(wait->message.subject);
         wait->plain_until_ns = here->now_ns + PLAIN_NS;
         give_up(wait);
@@ -138,11 +147,8 @@ static void on_question(Worker *here, Mail *mail) {
     const Slice account = account_name(bus_account(here->bus, question->account));
     const Slice subject = slice_from(question->subject, question->subject_len);
 
-    if (here->jetstream) {
-        const Catalog *catalog = here->jetstream->catalog;
-        question->expects_leader = catalog_expects_leader(catalog, account, subject);
-        question->has_wildcard = catalog_has_wildcard_for(catalog, account, subject);
-    }
+    question->expects_leader =
+        here->jetstream && catalog_expects_leader(here->jetstream->catalog, account, subject);
     mail->arrive = on_answer;
     worker_post(here, question->clients->home, mail);
 }
@@ -204,7 +210,7 @@ static void begin(Client *client, const Message *message, Destination to, bool i
     keep(wait, message);
     conn_pause_reading(&client->conn, PAUSE_LEADER);
     wait->is_unpublished = is_unpublished;
-    wait->needs_named_interest = false;
+    wait->ask_ns = 0;
     wait->awaits_catalog = awaits_catalog(home);
     wait->until_ns = wait_end_ns(home);
     if (wait->awaits_catalog)
@@ -223,11 +229,10 @@ void client_on_unanswered(Client *client, const Message *message) {
 
 bool client_holds_for_leader(Client *client, const Message *message) {
     const Worker *home = client->clients->home;
-
-    if (home->now_ns - account_lost_ns(client->account) >= AFTER_LOSS_NS || awaits_catalog(home))
-        return false;
     const Destination to = account_follow_services(client->account, message->subject);
-    if (!may_wait(client, message, to) || bus_has_named_interest(to.account, to.subject))
+
+    if (to.subject.len == 0 || !is_in_gap(home, to) || awaits_catalog(home) ||
+        !may_wait(client, message, to))
         return false;
     begin(client, message, to, true);
     return true;

@@ -292,8 +292,8 @@ void client_on_stall_timer(Timer *timer);
 /* Nobody got the message, which has a reply subject. The client gets "no responders" if it wants
  * that, unless the message is for a stream whose next leader comes in time. May pause reading. */
 void client_on_unanswered(Client *client, const Message *message);
-/* The account has lost a link. True: the message may be for a stream whose leader has gone with it,
- * and is published later. Reading is paused then. */
+/* True: the message is for a stream that is between two leaders, and is published later. Reading is
+ * paused then. */
 bool client_holds_for_leader(Client *client, const Message *message);
 void client_forget_leader_wait(Client *client);
 

@@ -2,6 +2,7 @@
 #include "auth/grant.h"
 #include "base/log.h"
 #include "bus/extensions.h"
+#include "bus/stream_interest.h"
 #include "bus/trace.h"
 #include "front/client/client_private.h"
 #include "front/client/key/key_login.h"
@@ -75,7 +76,7 @@ void client_publish(Client *client, const NatsOp *op) {
         message.headers = trace_switch_off(op->header, clients->home->turn);
     if (__builtin_expect(op->header.len && client->user->permissions, 0) && op != &of_key)
         message.headers = extensions_check_headers(&client->port, to, message.headers);
-    if (__builtin_expect(account_lost_ns(client->account) != 0, 0) &&
+    if (__builtin_expect(stream_interest_has_gaps(client->account), 0) && !is_user_info(to) &&
         client_holds_for_leader(client, &message))
         return;
     size_t receivers = bus_publish(client->account, to, &message, &client->port);

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "base/nuid.h"
+#include "bus/stream_interest.h"
 #include "io/clock.h"
 #include "proto/base64.h"
 #include "proto/json.h"
@@ -129,6 +130,13 @@ static bool is_jetstream_away(Requests *requests, Slice subject) {
     return !is_there && requests->has_seen_jetstream;
 }
 
+/* Other subscribers would take the message, and nobody would answer. The API waits by itself. */
+static bool is_stream_away(const Requests *requests, Slice subject) {
+    const JetStream *js = requests->inbox.port.home->jetstream;
+    return stream_interest_is_missing(requests->inbox.account, subject) && js &&
+           !slice_starts_with(subject, LIT("$JS.")) && jetstream_has_level(js, CAPACITY_LEVEL);
+}
+
 /* A leafnode may share the API (default_js_domain). Its JetStream would answer too, about other
  * streams of the same names. */
 static bool is_for_own_jetstream(const Requests *requests, Slice subject) {
@@ -140,7 +148,8 @@ static bool is_for_own_jetstream(const Requests *requests, Slice subject) {
 /* False: nobody listens. The account's mappings apply, which may send the API elsewhere. */
 static bool publish(Requests *requests, Message message) {
     Slice mapped = account_map_subject(requests->inbox.account, message.subject);
-    if (mapped.len == 0 || (message.reply.len && is_jetstream_away(requests, mapped)))
+    if (mapped.len == 0 || (message.reply.len && (is_jetstream_away(requests, mapped) ||
+                                                  is_stream_away(requests, mapped))))
         return false;
     if (mapped.ptr != message.subject.ptr)
         message.subject = arena_copy(requests->inbox.port.home->turn, mapped);

@@ -1,6 +1,7 @@
 #include "stream/write/sub_set.h"
 
 #include "base/mem.h"
+#include "bus/stream_interest.h"
 #include "stream/call/call.h"
 #include "stream/write/stream_parts.h"
 
@@ -41,9 +42,11 @@ bool sub_set_grow(SubSet *set, const Stream *stream) {
     const StreamConfig *config = stream->config;
     for (size_t i = 0; i < SUB_SET_STEP && set->missing; i++) {
         const Slice subject = config->subjects[config->subject_count - set->missing--];
-        if (subject.len <= UINT16_MAX) /* a stored config may have a longer one */
-            vec_push(&set->subs,
-                     sub_add(stream->account, &set->port, subject, (Slice){0}, (Slice){0}, false));
+        if (subject.len > UINT16_MAX) /* a stored config may have a longer one */
+            continue;
+        Sub *sub = sub_add(stream->account, &set->port, subject, (Slice){0}, (Slice){0}, false);
+        sub_set_of_stream(sub, stream->js->remote_ops != NULL); /* alone, it has no next leader */
+        vec_push(&set->subs, sub);
     }
     return set->missing == 0;
 }
