@@ -535,7 +535,7 @@ static void compare_with_the_log(void) {
     for (size_t i = 0; i < stream->serving->all.len; i++) {
         const Consumer *serving = stream->serving->all.at[i];
         const Consumer *logged = consumer_set_find(stream->consumers, consumer_name(serving));
-        if (!serving->is_logged || !unsent_is_empty(serving) ||
+        if (!serving->is_logged || !unsent_is_empty(serving) || unsent_has_advisories(serving) ||
             (serving->delta && !delta_is_empty(&serving->delta->writer)))
             continue;
         if (!logged || digest(logged) != digest(serving))

@@ -269,6 +269,10 @@ bool unsent_add_terminated(Consumer *consumer, uint64_t dseq, uint64_t sseq, uin
                         (UnsentAdvisory){0, ADVISORY_TERMINATED, dseq, sseq, deliveries, reason});
 }
 
+bool unsent_has_advisories(const Consumer *consumer) {
+    return consumer->unsent && consumer->unsent->advisories.len > 0;
+}
+
 static void send_advisory(Consumer *consumer, const UnsentAdvisory *one) {
     if (one->kind == ADVISORY_TERMINATED) {
         consumer_advise_terminated(consumer, one->dseq, one->sseq, one->deliveries, one->reason);

@@ -48,6 +48,7 @@ bool unsent_add_max_deliver(Consumer *consumer, uint64_t sseq, uint64_t deliveri
 /* Copies reason, unless the consumer's waiting advisories have UNSENT_CONSUMER_BYTES_MAX. */
 bool unsent_add_terminated(Consumer *consumer, uint64_t dseq, uint64_t sseq, uint64_t deliveries,
                            Slice reason);
+bool unsent_has_advisories(const Consumer *consumer);
 
 /* This leader has applied its entry of the deliveries up to that consumer sequence. They leave. */
 void unsent_on_commit(Consumer *consumer, uint64_t dseq);
