@@ -40,6 +40,7 @@ leases-killed, key-leases-killed (streams that keep their leases beyond max_msgs
 ids-killed, key-ids-killed (an expiry that forgets message ids, in the log),
 touches-killed, key-touches-killed (steps back of the clock have moved touches, before the checkpoint and behind it),
 markers-killed, key-markers-killed (derived markers, and bounded expiries in the log),
+trim-killed, key-trim-killed (the checkpoint has a part of an update that lowers the history),
 hole-killed, key-hole-killed, v030-hole-killed (the check zeroes a part of the log, with and without notes of outcomes),
 cluster-evacuated, key-cluster-evacuated (evacuated servers, in the checkpoint and behind it),
 cluster-jumped, key-cluster-jumped (restored at level 11: jumps in checkpoints, index files and the log),
@@ -77,6 +78,7 @@ import regions_store  # noqa: E402
 import removed_store  # noqa: E402
 import s3_store  # noqa: E402
 import touches_store  # noqa: E402
+import trim_store  # noqa: E402
 import versions_store  # noqa: E402
 from lib import runner  # noqa: E402
 from lib.server import Server, until  # noqa: E402
@@ -566,6 +568,11 @@ def make_markers(binary, name):
         pack(name, folder, markers_store.make(binary, name, f"{folder}/store"))
 
 
+def make_trim(binary, name):
+    with tempfile.TemporaryDirectory() as folder:
+        pack(name, folder, trim_store.make(binary, name, f"{folder}/store"))
+
+
 def make_leases(binary, name):
     with tempfile.TemporaryDirectory() as folder:
         pack(name, folder, leases_store.make(binary, name, f"{folder}/store"))
@@ -710,6 +717,8 @@ def check_fixture(binary, file):
         wrong = touches_store.check(binary, f"{FIXTURES}/{file}")
     elif "-markers-" in name:
         wrong = markers_store.check(binary, f"{FIXTURES}/{file}")
+    elif "-trim-" in name:
+        wrong = trim_store.check(binary, f"{FIXTURES}/{file}")
     elif "-leases-" in name:
         wrong = leases_store.check(binary, f"{FIXTURES}/{file}")
     elif "-hole-" in name:
@@ -733,6 +742,7 @@ def main():
         maker = make_leases if "-leases-" in options.make else maker
         maker = make_ids if "-ids-" in options.make else maker
         maker = make_markers if "-markers-" in options.make else maker
+        maker = make_trim if "-trim-" in options.make else maker
         maker = make_hole if "-hole-" in options.make else maker
         (make_versions if "-versions-" in options.make else make_deletes if "-deletes-" in options.make else maker)(options.binary, options.make)
         return 0
