@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "admin/admin_connect.h"
+#include "admin/bucket/bucket_access.h"
 #include "cli/printable.h"
-#include "proto/bucket.h"
 
 #define EVICT_KEY "holdwater.evict"
 
@@ -37,20 +37,6 @@ static const char *value_of(const Setting *setting, const char *given) {
     return setting->kind == VALUE_ON_OFF_DEFAULT && strcmp(given, "default") == 0 ? "" : NULL;
 }
 
-/* As on the S3 port, a dot in the name of an object bucket stands for an underscore. */
-static bool is_named(Slice stream, Slice name) {
-    if (slice_equal(stream, name))
-        return true;
-    if (bucket_is_kv_stream(stream))
-        return slice_equal(slice_from_at(stream, strlen(KV_STREAM_PREFIX)), name);
-    if (!bucket_is_object_stream(stream) || bucket_of_object_stream(stream).len != name.len)
-        return false;
-    for (size_t i = 0; i < name.len; i++)
-        if (bucket_of_object_stream(stream).ptr[i] != (name.ptr[i] == '.' ? '_' : name.ptr[i]))
-            return false;
-    return true;
-}
-
 static bool find_stream(Side *side, const char *name, bool is_stream, Buf *out_stream) {
     json_auto_t *streams = side_list(side, "streams", "STREAM.NAMES", "");
     size_t count = 0;
@@ -59,7 +45,7 @@ static bool find_stream(Side *side, const char *name, bool is_stream, Buf *out_s
         return false;
     for (size_t i = 0; i < json_array_size(streams); i++) {
         const Slice stream = slice_of_text(json_string_value(json_array_get(streams, i)));
-        if ((is_stream ? slice_equal : is_named)(stream, slice_of_text(name)))
+        if ((is_stream ? slice_equal : bucket_is_named)(stream, slice_of_text(name)))
             buf_printf(out_stream, "%s%.*s", count++ ? " and " : "", SLICE_ARG(stream));
     }
     if (count == 0)

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "admin/balance_command.h"
+#include "admin/bucket/data_commands.h"
 #include "admin/bucket_command.h"
 #include "admin/cluster_backup.h"
 #include "admin/failover_command.h"

@@ -1,4 +1,5 @@
 # holdwater-client: the commands that are clients of running servers. src/server links it.
+# bucket/: `holdwater bucket list`, `export`, `import` and `history`.
 # move/: `holdwater move`.
 # redis/: `holdwater copy-redis`.
 # repair/: `holdwater repair`.
@@ -10,6 +11,21 @@ redis_codec_dep = declare_dependency(link_with: redis_codec_lib, dependencies: p
 admin_sources = files(
   'admin_connect.c',
   'balance_command.c',
+  'bucket/bucket_access.c',
+  'bucket/bucket_usage.c',
+  'bucket/export_command.c',
+  'bucket/export_file.c',
+  'bucket/history_command.c',
+  'bucket/import_command.c',
+  'bucket/import_file.c',
+  'bucket/key_headers.c',
+  'bucket/key_line.c',
+  'bucket/key_page.c',
+  'bucket/key_puts.c',
+  'bucket/key_puts_equal.c',
+  'bucket/key_walk.c',
+  'bucket/list_command.c',
+  'bucket/progress.c',
   'bucket_command.c',
   'cluster_backup.c',
   'failover_command.c',

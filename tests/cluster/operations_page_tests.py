@@ -63,6 +63,28 @@ def the_page_on_backups_runs_as_printed(context):
 
 
 @test(only_ours=True)
+def the_page_on_data_runs_as_printed(context):
+    with on_call(context) as (_, runbook):
+        runbook.shell("nats kv add config --history 5 --marker-ttl 1m; holdwater bucket set config --authors on")
+        runbook.shell("nats kv put config flags.checkout off; nats kv put config flags.checkout on; nats kv put config other 1")
+        runbook.shell("""echo '{"key":"flags.sale","value":"20%","expires":"2100-01-01T00:00:00Z"}' | holdwater bucket import config""")
+
+        def run(title):
+            return "".join(map(runbook.shell, commands("operations/data", title)))
+
+        assert re.search(r"^config +key-value .* none +3 \(", run("Count keys, and see what fills a bucket"), re.M)
+        lines = run("Export keys")
+        assert '{"key":"flags.checkout","value":"on"}\n{"key":"flags.sale","value":"20%","expires":"2100-' in lines, lines
+        assert '{"export":"end","keys":2}' in lines
+        assert re.findall(r"Imported (\d+) keys? into staging", run("Import keys")) == ["2", "1"]
+        until(lambda: runbook.shell("nats kv get staging flags.sale --raw").strip() == "20%")
+        history = run("See a key's history")
+        assert re.search(r"put at \S+Z by app:\n    off\nRevision \d+, put at \S+Z by app:\n    on\n", history), history
+        for command in re.findall(r"`(nats kv .*?)`", section("operations/data", "Count keys, and see what fills a bucket")):
+            runbook.shell(command + (" --force" if "compact" in command else ""))
+
+
+@test(only_ours=True)
 def the_page_on_access_runs_as_printed(context):
     with on_call(context) as (cluster, runbook), cluster["n1"].wire() as wire:
         create_filled(wire, "ORDERS", 3)
@@ -70,7 +92,7 @@ def the_page_on_access_runs_as_printed(context):
         turn_on, show = commands("operations/access", "Who changed what")
         runbook.shell(f"{turn_on}nats kv put flags checkout on")
         runbook.until_over()
-        assert "HW-Author: app" in runbook.shell(show)
+        assert "Z by app:\n    on\n" in runbook.shell(show)
 
         def put_with(file, codes=(0,)):
             return runbook.shell(f"set -a; . ./{file}; nats kv put flags checkout off", codes)

@@ -1,0 +1,52 @@
+#include "admin/bucket/key_headers.h"
+
+#include "io/clock.h"
+#include "proto/bucket.h"
+#include "proto/headers.h"
+
+Slice key_header(Slice headers, Slice name) {
+    Slice value = {0};
+    return headers.len && header_get(headers, name, &value) ? value : LIT("");
+}
+
+Slice key_unknown_kind(Slice headers) {
+    const Slice operation = key_header(headers, LIT(KV_OPERATION));
+
+    if (slice_equal(operation, LIT(KV_DELETE)) || slice_equal(operation, LIT(KV_PURGE)))
+        return LIT("");
+    if (operation.len && !slice_equal(operation, LIT("PUT")))
+        return operation;
+    return key_header(headers, LIT("HW-Type"));
+}
+
+bool key_header_is_own(Slice name) {
+    return !slice_starts_with(name, LIT("Nats-")) && !slice_starts_with(name, LIT("HW-")) &&
+           !slice_equal(name, LIT(KV_OPERATION));
+}
+
+void key_write_own_headers(Buf *out, Slice headers) {
+    const size_t begin = out->len;
+    Slice name, value;
+
+    for (size_t at = 0; header_next(headers, &at, &name, &value);) {
+        if (!key_header_is_own(name))
+            continue;
+        if (out->len == begin)
+            header_begin(out, LIT(""));
+        header_append(out, name, value);
+    }
+    if (out->len > begin)
+        header_end(out);
+}
+
+bool key_is_lease(Slice headers, int64_t *out_expires_ns) {
+    int64_t expires_ms;
+
+    if (!key_header(headers, LIT("HW-Lease")).len)
+        return false;
+    if (slice_parse_i64(key_header(headers, LIT("HW-Copied-Expiry")), &expires_ms) != OK ||
+        expires_ms <= 0 || expires_ms >= INT64_MAX / NS_PER_MS)
+        return true;
+    *out_expires_ns = expires_ms * NS_PER_MS;
+    return false;
+}

@@ -1,0 +1,17 @@
+/* What the headers of a message in a key-value bucket say about it. */
+#pragma once
+
+#include "base/buf.h"
+
+/* Empty: the message has no such header. */
+Slice key_header(Slice headers, Slice name);
+/* The kind of an entry that is neither a plain value nor a marker, such as a collection, whose
+ * elements need not be in its message. Empty: it is one of those two. */
+Slice key_unknown_kind(Slice headers);
+/* False: the header was a condition or an order for one write, or the server has set it. */
+bool key_header_is_own(Slice name);
+/* Appends a block with only the application's own headers, or nothing if it has none. */
+void key_write_own_headers(Buf *out, Slice headers);
+/* Whether the entry ends with the client that holds it. If a lease only carries the expiry of a
+ * key from copy-redis, the answer is false, and *out_expires_ns gets that expiry. */
+bool key_is_lease(Slice headers, int64_t *out_expires_ns);
