@@ -58,9 +58,12 @@ admin_sources = files(
   'repair/scrub.c',
   'replicate_command.c',
   'restore/backup_reader.c',
+  'restore/copy_choice.c',
+  'restore/copy_preview.c',
   'restore/key_changes.c',
   'restore/key_restore.c',
   'restore/key_writes.c',
+  'restore/local_time.c',
   'restore/restore_command.c',
   'restore/stream_rename.c',
   'restore/stream_restore.c',
@@ -78,4 +81,5 @@ admin_sources = files(
 )
 admin_deps = [cli_dep, redis_codec_dep, io_dep, jansson, openssl, libnats, hiredis]
 
+test('local_time_test', executable('local_time_test', 'restore/local_time_test.c', 'restore/local_time.c', dependencies: [proto_dep, cmocka]), suite: 'unit')
 test('redis_codec_test', executable('redis_codec_test', 'redis/redis_codec_test.c', dependencies: [redis_codec_dep, cmocka]), suite: 'unit')

@@ -103,6 +103,10 @@ static Status fetch(Download *download, const Manifest *manifest, const char *fo
     return status == OK ? mark_as_backup(download, manifest, folder) : status;
 }
 
+Status download_fetch(Download *download, const Manifest *part) {
+    return fetch(download, part, download->fetch.folder);
+}
+
 /* ---- restoring ---- */
 
 static Status restore_to(Download *download, const char *folder, RestorePoint point) {

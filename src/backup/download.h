@@ -19,11 +19,14 @@ typedef struct Download {
     Buf warnings, damages;
     int64_t reached_ns; /* the store is as of then */
     bool is_in_gap; /* no backup has the log of the chosen time, so the one before it was taken */
-    Fetch fetch;    /* private */
+    Fetch fetch;    /* download_run sets it */
 } Download;
 
 /* A missing or corrupt chunk is a damage, and the rest is restored. After a failure report.why has
  * the reason, until the target is used again. */
 MUST_CHECK Status download_run(Download *download);
+/* Fetches only the files of `part` into download->fetch, which the caller has set, as a plain
+ * backup that the key opens. */
+MUST_CHECK Status download_fetch(Download *download, const Manifest *part);
 /* The directory has only what an interrupted download has left. */
 bool download_can_resume(const char *dir);

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "check/check_command.h"
 #include "command/operator_config.h"
+#include "command/removal/removal_search.h"
 #include "command/repository_command.h"
 #include "command/store_key.h"
 #include "command/stream_search.h"
@@ -21,6 +22,9 @@
 typedef struct Export {
     StreamSearch search;
     Slice config_file, at, history, key_file, work_dir; /* whole arguments */
+    bool wants_removals;                                /* instead of the stream */
+    RemovalWish wish;
+    bool is_absent; /* from all backups, which are intact */
     Options *options;
     char *key;
     Buf found_config; /* by the operator's folder */
@@ -33,6 +37,9 @@ static void read_flags(Export *export, const Arguments *arguments) {
     search->name = flag_slice(arguments, "stream");
     search->account = flag_slice(arguments, "account");
     search->server = flag_slice(arguments, "from");
+    export->wants_removals = flag_is_given(arguments, "removals");
+    export->wish =
+        (RemovalWish){flag_slice(arguments, "filter"), flag_is_given(arguments, "if-deleted")};
     export->config_file = flag_slice(arguments, "config");
     export->at = flag_slice(arguments, "at");
     export->history = flag_slice(arguments, "history");
@@ -112,15 +119,6 @@ static bool put(void *cookie, Slice bytes) {
            fwrite(bytes.ptr, 1, bytes.len, stdout) == bytes.len && fflush(stdout) == 0;
 }
 
-static void add_lines(Buf *out, const char *name, Slice text) {
-    VEC(Slice) lines = {0};
-
-    for (Slice line; text.len && slice_cut(&text, '\n', &line);)
-        vec_push(&lines, line);
-    json_add_list(out, name, lines.at, lines.len);
-    vec_done(&lines);
-}
-
 static bool write_stream(StreamSearch *search) {
     Buf head = {0};
 
@@ -131,8 +129,10 @@ static bool write_stream(StreamSearch *search) {
     if (stream_search_misses_time(search, &search->best))
         json_add_time(&head, "requested_time", search->point.time_ns);
     json_add_true_if(&head, "incomplete", !stream_copy_is_whole(&search->best));
-    add_lines(&head, "problems", buf_slice(&search->problems));
-    add_lines(&head, "warnings", buf_slice(&search->best.warnings));
+    stream_search_write_lines(&head, "problems", buf_slice(&search->problems));
+    json_add_u64(&head, "consumers", search->best.facts.consumers);
+    stream_contents_write(&head, &search->best.facts.contents);
+    stream_search_write_lines(&head, "warnings", buf_slice(&search->best.warnings));
     buf_printf(&head, ",\"config\":%.*s}\n", SLICE_ARG(buf_slice(&search->best.facts.config)));
     const bool is_written =
         put(search, buf_slice(&head)) && stored_stream_read(search->best.stream, put, search);
@@ -143,16 +143,25 @@ static bool write_stream(StreamSearch *search) {
 static bool explain_absence(Export *export) {
     StreamSearch *search = &export->search;
 
+    export->is_absent = search->absences.len && !search->problems.len;
     if (search->absences.len)
-        buf_printf(
-            &export->error,
-            "no backup has a complete replica of %.*s > %.*s. If it was deleted, give a time "
-            "before that with --at\n%s",
-            SLICE_ARG(search->account), SLICE_ARG(search->name), buf_text(&search->absences));
+        buf_printf(&export->error, "no backup has a complete replica of %.*s > %.*s\n%s",
+                   SLICE_ARG(search->account), SLICE_ARG(search->name),
+                   buf_text(&search->absences));
     else if (!search->problems.len)
         buf_printf(&export->error, "the target has no backup%s",
                    search->server.len ? " of that server" : "");
     return fail(export, buf_text(&search->problems));
+}
+
+static bool write_removals(Export *export) {
+    Buf line = {0};
+
+    removal_search_run(&export->search, export->wish, &line);
+    buf_append_char(&line, '\n');
+    const bool is_written = put(&export->search, buf_slice(&line));
+    buf_done(&line);
+    return is_written;
 }
 
 static bool run(Export *export) {
@@ -162,8 +171,11 @@ static bool run(Export *export) {
     if (!dir)
         return false;
     search->work_dir = dir;
-    stream_search_run(search);
-    const bool is_written = search->best.stream ? write_stream(search) : explain_absence(export);
+    if (!export->wants_removals)
+        stream_search_run(search);
+    const bool is_written = export->wants_removals ? write_removals(export)
+                            : search->best.stream  ? write_stream(search)
+                                                   : explain_absence(export);
     stream_search_done(search);
     (void)remove(dir);
     return is_written;
@@ -180,6 +192,7 @@ int export_command_run(const Arguments *arguments) {
     if (export.error.len) {
         buf_append_char(&head, '{');
         json_add_text(&head, "error", slice_trim(buf_slice(&export.error)));
+        json_add_true_if(&head, "absent", export.is_absent);
         buf_append_lit(&head, "}\n");
         (void)put(&export.search, buf_slice(&head));
     }

@@ -1,5 +1,6 @@
 # The commands that work on files, and those that ask or signal the server on this machine.
 # init/: `holdwater init`, which writes the files of a new cluster.
+# removal/: finds the last removal of a stream's data in the log of the backups.
 command_deps = [backup_dep, takeover_dep]
 command_lib = static_library(
   'command',
@@ -33,6 +34,10 @@ command_lib = static_library(
   'init/secrets.c',
   'init/settings.c',
   'init/templates.c',
+  'removal/entry_effects.c',
+  'removal/log_rewind.c',
+  'removal/removal_runs.c',
+  'removal/removal_search.c',
   include_directories: inc,
   dependencies: command_deps,
 )
@@ -40,5 +45,10 @@ command_dep = declare_dependency(link_with: command_lib, dependencies: command_d
 test(
   'signal_command_test',
   executable('signal_command_test', 'signal_command_test.c', 'signal_command.c', dependencies: [options_dep, cmocka]),
+  suite: 'unit',
+)
+test(
+  'removal_runs_test',
+  executable('removal_runs_test', 'removal/removal_runs_test.c', dependencies: [command_dep, cmocka]),
   suite: 'unit',
 )

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "backup/download.h"
+#include "base/sort.h"
 #include "catalog/store_summary.h"
 #include "check/check_command.h"
 #include "check/offline_options.h"
@@ -11,6 +12,7 @@
 #include "io/clock.h"
 #include "io/disk.h"
 #include "io/path_check.h"
+#include "proto/json_members.h"
 #include "proto/timefmt.h"
 #include "store/format/path.h"
 #include "store/tool/store_path.h"
@@ -190,7 +192,96 @@ static bool is_wanted(const StreamSearch *search, const char *folder) {
     return is_it && !atomic_count_get(search->is_stopped);
 }
 
-static void search_plain(StreamSearch *search, const char *path, const char *server) {
+typedef struct Listing {
+    StreamSearch *search;
+    BackupVisitor *visitor;
+} Listing;
+
+static void on_folder(void *cookie, const char *name, bool is_dir) {
+    const Listing *listing = cookie;
+    CLEANUP(path_free) char *parent = slice_to_text(listing->search->target.to);
+    CLEANUP(path_free) char *path = path_join(parent, name);
+
+    if (is_wanted(listing->search, name) && strcmp(name, "lost+found") != 0 &&
+        store_path_may_have(path))
+        listing->visitor->plain(listing->visitor, path, name);
+}
+
+static int64_t end_of(const Repository *repository) {
+    const BackupNames *backups = &repository->backups;
+    return backups->len ? backups->at[backups->len - 1].time_ns : 0;
+}
+
+static int by_newest(const void *left, const void *right) {
+    const int64_t a = end_of(*(Repository *const *)left), b = end_of(*(Repository *const *)right);
+    return (a < b) - (a > b);
+}
+
+static void visit_repositories(StreamSearch *search, BackupVisitor *visitor) {
+    BackupJob job = {.target = search->target, .server = search->server};
+    const Slice asked = search->server;
+    Arena *arena = arena_new_small();
+    Repositories all = {0};
+    VEC(Repository *) order = {0};
+    Target *target = NULL;
+
+    if (repository_command_resolve(&job, arena, &search->problems) == OK &&
+        target_open(&job.target, search->is_stopped, &search->problems, &target) == OK &&
+        repositories_list(target, &all) != OK)
+        buf_printf(&search->problems, "%s\n", target_error(target));
+    search->server = job.server;
+    for (size_t i = 0; i < all.len && !search->problems.len; i++)
+        vec_push(&order, &all.at[i]);
+    if (visitor->is_newest_first)
+        sort_vec(&order, by_newest);
+    for (size_t i = 0; i < order.len; i++)
+        if (is_wanted(search, order.at[i]->folder) &&
+            !visitor->repository(visitor, &all, order.at[i]))
+            break;
+    search->server = asked;
+    vec_done(&order);
+    repositories_done(&all);
+    target_close(target);
+    arena_free(arena);
+}
+
+void stream_search_visit(StreamSearch *search, BackupVisitor *visitor) {
+    CLEANUP(path_free) char *to = slice_to_text(search->target.to);
+
+    if (repository_command_is_for(to))
+        visit_repositories(search, visitor);
+    else if (path_check_local(search->target.to, &search->problems) != OK ||
+             path_check(to, PATH_READ, &search->problems) != OK)
+        return;
+    else if (store_path_may_have(to))
+        visitor->plain(visitor, to, to);
+    else if (disk_list(to, on_folder, &(Listing){search, visitor}) != OK)
+        buf_printf(&search->problems, "cannot list the folder %s\n", to);
+}
+
+RestoreWish stream_search_wish(const StreamSearch *search) {
+    return (RestoreWish){search->point.has_time, search->point.time_ns, .is_alone = true,
+                         search->history, clock_wall_ns()};
+}
+
+void stream_search_write_lines(Buf *out, const char *name, Slice text) {
+    VEC(Slice) lines = {0};
+
+    for (Slice line; text.len && slice_cut(&text, '\n', &line);)
+        vec_push(&lines, line);
+    json_add_list(out, name, lines.at, lines.len);
+    vec_done(&lines);
+}
+
+/* ---- the best copy ---- */
+
+typedef struct CopyVisitor {
+    BackupVisitor visitor;
+    StreamSearch *search;
+} CopyVisitor;
+
+static void search_plain(BackupVisitor *visitor, const char *path, const char *server) {
+    StreamSearch *search = CONTAINER_OF(visitor, CopyVisitor, visitor)->search;
     StreamCopy copy = copy_begin(search, server);
     RestoreReport report;
     const Status status = backup_restore(path, copy.dir, &search->point, &report);
@@ -202,19 +293,9 @@ static void search_plain(StreamSearch *search, const char *path, const char *ser
     copy_done(&copy);
 }
 
-static void on_folder(void *cookie, const char *name, bool is_dir) {
-    StreamSearch *search = cookie;
-    CLEANUP(path_free) char *parent = slice_to_text(search->target.to);
-    CLEANUP(path_free) char *path = path_join(parent, name);
-
-    if (is_wanted(search, name) && strcmp(name, "lost+found") != 0 && store_path_may_have(path))
-        search_plain(search, path, name);
-}
-
-/* False: the operator must choose a history. */
-static bool search_repository(StreamSearch *search, const Repositories *all, Repository *own) {
-    const RestoreWish wish = {search->point.has_time, search->point.time_ns, .is_alone = true,
-                              search->history, clock_wall_ns()};
+static bool search_repository(BackupVisitor *visitor, const Repositories *all, Repository *own) {
+    StreamSearch *search = CONTAINER_OF(visitor, CopyVisitor, visitor)->search;
+    const RestoreWish wish = stream_search_wish(search);
     StreamCopy copy = copy_begin(search, own->folder);
     Download download = {own, .dir = copy.dir, .key = search->point.key, .needs_key = true,
                          .key_before = search->key_before};
@@ -244,47 +325,18 @@ static bool search_repository(StreamSearch *search, const Repositories *all, Rep
     buf_done(&download.warnings);
     buf_done(&download.damages);
     copy_done(&copy);
-    return !is_ambiguous;
-}
-
-static void search_repositories(StreamSearch *search) {
-    BackupJob job = {.target = search->target, .server = search->server};
-    const Slice asked = search->server;
-    Arena *arena = arena_new_small();
-    Repositories all = {0};
-    Target *target = NULL;
-
-    if (repository_command_resolve(&job, arena, &search->problems) == OK &&
-        target_open(&job.target, search->is_stopped, &search->problems, &target) == OK &&
-        repositories_list(target, &all) != OK)
-        buf_printf(&search->problems, "%s\n", target_error(target));
-    search->server = job.server;
-    for (size_t i = 0, count = search->problems.len ? 0 : all.len;
-         i < count && !is_unbeatable(search, &search->best); i++)
-        if (is_wanted(search, all.at[i].folder) && !search_repository(search, &all, &all.at[i])) {
-            copy_done(&search->best);
-            search->best = (StreamCopy){0};
-            buf_clear(&search->absences);
-            break;
-        }
-    search->server = asked;
-    repositories_done(&all);
-    target_close(target);
-    arena_free(arena);
+    if (is_ambiguous) { /* the operator must choose a history */
+        copy_done(&search->best);
+        search->best = (StreamCopy){0};
+        buf_clear(&search->absences);
+    }
+    return !is_ambiguous && !is_unbeatable(search, &search->best);
 }
 
 void stream_search_run(StreamSearch *search) {
-    CLEANUP(path_free) char *to = slice_to_text(search->target.to);
+    CopyVisitor copies = {{search_plain, search_repository}, search};
 
-    if (repository_command_is_for(to))
-        search_repositories(search);
-    else if (path_check_local(search->target.to, &search->problems) != OK ||
-             path_check(to, PATH_READ, &search->problems) != OK)
-        return;
-    else if (store_path_may_have(to))
-        search_plain(search, to, to);
-    else if (disk_list(to, on_folder, search) != OK)
-        buf_printf(&search->problems, "cannot list the folder %s\n", to);
+    stream_search_visit(search, &copies.visitor);
     note(&search->problems, &search->best, buf_slice(&search->best.facts.problems));
     if (search->best.stream)
         note_missed_time(search, &search->best, &search->problems);

@@ -3,7 +3,7 @@
  * of the stream up to the time asked for. Blocks. */
 #pragma once
 
-#include "backup/target.h"
+#include "backup/restore_choice.h"
 #include "store/tool/backup.h"
 #include "takeover/standalone.h"
 
@@ -37,6 +37,21 @@ typedef struct StreamSearch {
     Buf absences; /* why other backups have no copy */
     unsigned backups;
 } StreamSearch;
+
+typedef struct BackupVisitor BackupVisitor;
+struct BackupVisitor {
+    void (*plain)(BackupVisitor *visitor, const char *path, const char *server);
+    /* False: no other is visited. */
+    bool (*repository)(BackupVisitor *visitor, const Repositories *all, Repository *own);
+    bool is_newest_first; /* of repositories; else they come by name */
+};
+
+/* Visits the backups of each server that the search names. A target that cannot be listed is one of
+ * the search's problems. */
+void stream_search_visit(StreamSearch *search, BackupVisitor *visitor);
+RestoreWish stream_search_wish(const StreamSearch *search);
+/* Adds a member with the lines of a result to a JSON object. */
+void stream_search_write_lines(Buf *out, const char *name, Slice text);
 
 void stream_search_run(StreamSearch *search);
 void stream_search_done(StreamSearch *search);

@@ -14,6 +14,7 @@ takeover_sources = files(
   'planned_archive.c',
   'standalone.c',
   'standalone_txn.c',
+  'stream_contents.c',
   'takeover.c',
   'takeover_dir.c',
   'takeover_driver.c',

@@ -7,6 +7,7 @@
 #include "proto/json_members.h"
 #include "proto/s2.h"
 #include "stream/archive/snapshot_read.h"
+#include "stream/consumer/consumer_set.h"
 #include "stream/lifecycle/stream_lifecycle.h"
 #include "takeover/standalone_txn.h"
 #include "takeover/takeover_world.h"
@@ -25,6 +26,7 @@ typedef struct Transfer {
     bool is_last_part;
     Buf config;
     ArchiveReader *reader;
+    StreamContents *contents; /* counts what is read; may be NULL */
 } Transfer;
 
 /* ---- on the replica's home ---- */
@@ -41,6 +43,11 @@ static void pack(Transfer *transfer) {
     buf_done(&transfer->snapshot.plain);
 }
 
+static void count_message(SnapshotReader *snapshot, const StoredMsg *msg) {
+    const Transfer *transfer = CONTAINER_OF(snapshot, Transfer, snapshot);
+    stream_contents_add(transfer->contents, transfer->stream, msg, snapshot->start_ns);
+}
+
 static void fill(Task *task) {
     Transfer *transfer = CONTAINER_OF(task, Transfer, fill);
     SnapshotReader *snapshot = &transfer->snapshot;
@@ -50,6 +57,7 @@ static void fill(Task *task) {
         return;
     if (!transfer->has_snapshot) {
         snapshot_reader_init(snapshot, transfer->stream, task, true);
+        snapshot->on_message = transfer->contents ? count_message : NULL;
         transfer->has_snapshot = true;
     }
     while (status == OK && snapshot->plain.len < PART_BYTES)
@@ -311,11 +319,14 @@ static void describe(StoredStream *stored, StoredStreamFacts *facts) {
     facts->created_ns = stream->created_ns;
     facts->last_time_ns = stream->state.last_time_ns;
     facts->last_seq = stream->state.last_seq;
+    facts->consumers = consumer_set_visible_count(stream->serving);
     facts->index = stream->group.index_applied;
     stream_config_write(&facts->config, catalog_config_of(catalog, stream->group.id), false);
     buf_append(&facts->problems, buf_slice(&stored->transfer->report->problems));
     note_memory_stream(stream, &facts->problems);
+    stored->transfer->contents = &facts->contents;
     (void)stored_stream_read(stored, NULL, NULL);
+    stored->transfer->contents = NULL;
     facts->corrupt_messages = stored->corrupt_messages = stored->transfer->snapshot.damaged;
 }
 

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "proto/archive.h"
+#include "takeover/stream_contents.h"
 #include "takeover/takeover.h"
 
 /* The store in from is changed, and of no use afterwards. takeover is zeroed but for its options,
@@ -36,7 +37,8 @@ typedef struct StoredStream StoredStream;
 typedef struct StoredStreamFacts {
     int64_t created_ns, last_time_ns;
     uint64_t last_seq, index; /* index: of the last entry in its log */
-    uint64_t corrupt_messages;
+    uint64_t corrupt_messages, consumers;
+    StreamContents contents;
     Buf config;   /* JSON */
     Buf problems; /* lines about what else it may lack */
 } StoredStreamFacts;

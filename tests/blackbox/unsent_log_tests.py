@@ -85,7 +85,8 @@ def too_much_unsent_log_leaves_one_gap_that_the_list_shows(context):
         back_up(server)
         (gap,) = tool(server, "backup", "--list")["gaps"]
         assert gap["from"] < before < gap["to"]
-        assert restore(server, before, "--as", "old", code=1)["time"] == gap["from"]
+        assert "no whole copy" in restore(server, before, "--as", "old", code=2)["error"]
+        assert restore(server, before, "--as", "old", "--allow-empty", code=1)["time"] == gap["from"]
 
         _, before = fill_and_delete(server, 3 * KEYS)  # more than the head segment takes
         until(lambda: held(server), server.log_text)

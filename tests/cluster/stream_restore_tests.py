@@ -130,8 +130,8 @@ def buckets_come_back_from_scheduled_backups_under_other_names(context):
         said = restore(context, n1, *conf, "--stream", "OBJ_o", "--as", "OBJ_old")
         assert "Objects in the bucket: 1\n" in said
         emptied = [*conf, "--stream", "OBJ_emptied", "--as"]
-        assert "had no objects" in restore(context, n1, *emptied, "empty")
-        report = restore(context, n1, *emptied, "empty-too", "--json")
+        assert "Objects in the bucket: 1\n" in restore(context, n1, *emptied, "filled")
+        report = restore(context, n1, *emptied, "empty", "--allow-empty", "--json")
         assert report["objects"] == 0 < report["messages"]
         asyncio.run(check_buckets(n1))
         assert ask(wire, "CONSUMER.INFO.KV_longer.c")["num_pending"] == 2

@@ -164,3 +164,29 @@ def one_backup_is_enough_for_a_key_unless_its_replica_lagged(context):
             shutil.rmtree(target / member.name / "chunks")
         said = restore(context, n2, *bucket, "--keys", "flag", "--force", "--at", in_step)
         assert get(other, "flag") == b"first" and "warning" not in said, said
+
+
+@test(only_ours=True)
+def a_removal_is_found_in_another_backup_than_a_stale_and_a_damaged_one(context):
+    with cluster_with_bucket(context) as (cluster, wire, bucket):
+        n1, n2, n3 = cluster
+
+        def until_all_have(count):
+            until(lambda: all(member.get("/jsz")["messages"] >= count for member in cluster), "all replicas")
+
+        def back_up_alone(member):
+            return Path(tool(context, "backup", "-c", f"{member.dir}/server.conf", "--json")["target"])
+
+        until_all_have(put(wire, "early", "v"))
+        back_up_alone(n1)
+        until_all_have(put(wire, "late", "v"))
+        ask(wire, "STREAM.DELETE.KV_b", None, lambda answer: answer.get("success") or answer["error"]["err_code"] == 10059)
+        until(lambda: all(member.get("/jsz")["streams"] == 0 for member in cluster), "the deletion")
+        back_up_alone(n2)
+        for chunk in back_up_alone(n3).glob("chunks/*/*log*"):
+            chunk.unlink()
+        said = restore(context, n1, *bucket, code=1)
+        assert "n3/chunks" in said and "from the backup of n2" in said and "2 keys (early, late)" in said, said
+        assert get(wire, "late") == b"v"
+        said = restore(context, n1, *bucket, "--from", "n3", "--as", "x", code=2)
+        assert "damaged or incomplete" in said and "show no" not in said, said

@@ -65,4 +65,5 @@ void backup_reader_close(BackupReader *reader) {
         (void)waitpid(reader->child, NULL, 0);
     json_decref(reader->head);
     buf_done(&reader->bytes);
+    *reader = (BackupReader){0};
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/sort.h"
 #include "io/clock.h"
@@ -76,10 +77,19 @@ static bool decode(Side *to, const json_t *message, const char *member, KeyValue
 }
 
 static bool add_live(KeyChanges *changes, const json_t *entry) {
-    KeyChange *change = change_of(changes, slice_of_text(text_of(entry, "key")));
+    const Slice subject = slice_of_text(text_of(entry, "key"));
+    const uint64_t revision = (uint64_t)number_of(entry, "seq");
+    const bool is_deleted = json_is_true(json_object_get(entry, "deleted"));
 
-    change->revision = (uint64_t)number_of(entry, "seq");
-    if (json_is_true(json_object_get(entry, "deleted")))
+    if (revision > changes->last_revision)
+        changes->last_revision = revision;
+    if (changes->only_absent && !is_deleted) {
+        map64_put(&changes->present, hash_slice(subject), changes);
+        return true;
+    }
+    KeyChange *change = change_of(changes, subject);
+    change->revision = revision;
+    if (is_deleted)
         return true;
     if (json_object_get(entry, "damaged"))
         change->live = (KeyValue){.exists = true}; /* no value has that digest */
@@ -91,7 +101,8 @@ static bool add_live(KeyChanges *changes, const json_t *entry) {
 
 static bool read_live(KeyChanges *changes) {
     json_auto_t *request =
-        json_pack("{sssbsb}", "filter", changes->filter, "values", true, "deleted", true);
+        json_pack("{sssbsb}", "filter", changes->filter,
+                  changes->only_absent ? "revisions" : "values", true, "deleted", true);
 
     if (!request)
         return side_fail(changes->to, "--keys is not UTF-8");
@@ -173,10 +184,12 @@ static bool read_old(KeyChanges *changes, BackupReader *reader) {
             ? json_loadb(entry.payload.ptr, entry.payload.len, JSON_ALLOW_NUL, NULL)
             : NULL;
 
+    changes->has_later_write = changes->last_revision > (uint64_t)number_of(state, "last_seq");
     while (state && backup_reader_next(reader, &entry)) {
         if (!entry.seq && !entry.name.len)
             return true;
-        if (!entry.seq || !subject_matches(slice_of_text(changes->filter), entry.name))
+        if (!entry.seq || !subject_matches(slice_of_text(changes->filter), entry.name) ||
+            (changes->only_absent && map64_get(&changes->present, hash_slice(entry.name))))
             continue;
         KeyChange *change = change_of(changes, entry.name);
         kept -= change->headers.len + change->payload.len;
@@ -208,6 +221,7 @@ bool key_changes_find(KeyChanges *changes, BackupReader *reader) {
         else
             vec_push(&changes->differing, change);
     }
+    changes->same += changes->present.len;
     sort_vec(&changes->differing, by_key);
     return true;
 }
@@ -223,5 +237,7 @@ void key_changes_done(KeyChanges *changes) {
         buf_done(&change->reason);
     }
     map_done_with_values(&changes->all);
+    map64_done(&changes->present);
     vec_done(&changes->differing);
+    *changes = (KeyChanges){changes->to, changes->stream, changes->filter};
 }

@@ -1,5 +1,6 @@
 /* KeyChanges: how the keys of a live bucket differ from those in a backup. It takes memory for each
- * key that matches the filter, and for the old values that differ. */
+ * key that matches the filter, and for the old values that differ. With only_absent, a key that
+ * has a value takes a hash. */
 #pragma once
 
 #include <openssl/sha.h>
@@ -42,13 +43,18 @@ typedef struct KeyChange {
 typedef struct KeyChanges {
     Side *to;
     const char *stream, *filter; /* the filter is a whole subject */
+    bool only_absent;            /* keys that have a value stay as they are */
     VEC(KeyChange *) differing;  /* sorted by key */
     size_t same;                 /* keys with a value */
-    Map all;                     /* private; owns the changes */
+    bool has_later_write;        /* a key was written after the backup's time */
+    uint64_t last_revision;      /* private, as are the next */
+    Map64 present;               /* with only_absent: hashes of the keys that have a value */
+    Map all;                     /* owns the changes */
 } KeyChanges;
 
 /* Reads the bucket, then the rest of the backup. False: the side's error is set. */
 bool key_changes_find(KeyChanges *changes, BackupReader *reader);
+/* Another backup can be read afterwards. */
 void key_changes_done(KeyChanges *changes);
 
 /* Reads the key again. False: that has failed. */

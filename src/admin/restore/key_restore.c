@@ -100,8 +100,9 @@ bool key_restore_prepare(KeyRestore *restore) {
     Side *to = restore->to;
 
     if (bucket_is_object_stream(slice_of_text(restore->stream)))
-        return side_fail(to, "--keys is for key-value buckets. To get objects back, restore their "
-                             "bucket beside the live one with --as and --at, and copy them over");
+        return side_fail(to,
+                         "--keys is for key-value buckets. To get objects back, restore their "
+                         "bucket beside the live one with --as and --deleted, and copy them over");
     if (!bucket_is_kv_stream(slice_of_text(restore->stream)))
         return side_fail(to, "--keys is for key-value buckets: --stream KV_<bucket>");
     buf_printf(&restore->filter, KV_SUBJECT_PREFIX "%s.%s",
@@ -137,16 +138,38 @@ static bool check_copy(const KeyRestore *restore) {
            side_fail(restore->to, "the backup may lack keys. Use --as to look at what it has");
 }
 
+bool key_restore_compare(KeyRestore *restore) {
+    key_changes_done(&restore->changes);
+    restore->changes.only_absent = restore->only_absent;
+    return check_copy(restore) && key_changes_find(&restore->changes, restore->reader);
+}
+
+bool key_restore_is_useful(const KeyRestore *restore) {
+    return count(restore, KEY_SKIP, KEY_NOT_SENT) < restore->changes.differing.len;
+}
+
+/* Keys that were written since and have their old values again are the work of an earlier run. */
+static bool explain_no_change(const KeyRestore *restore) {
+    const KeyChanges *changes = &restore->changes;
+
+    if (restore->only_absent)
+        return side_fail(restore->to, "no absent key can be put back from that time");
+    return (changes->has_later_write && changes->same) ||
+           side_fail(restore->to, "no key can be put back from that time. Give an earlier --at, or "
+                                  "--deleted instead to find the last deletes");
+}
+
 bool key_restore_run(KeyRestore *restore) {
     KeyChanges *changes = &restore->changes;
 
-    if (!check_copy(restore) || !key_changes_find(changes, restore->reader))
-        return false;
     if (changes->differing.len + changes->same == 0)
-        return side_fail(restore->to, "no key matches, now or in the backup");
+        return side_fail(restore->to, "no key matches, now or in the backup. If they were deleted "
+                                      "before that time, give --deleted instead of --at");
     if (!restore->is_json)
         print_preview(restore);
-    if (count(restore, KEY_SKIP, KEY_NOT_SENT) == changes->differing.len)
+    if (!key_restore_is_useful(restore))
+        return explain_no_change(restore);
+    if (restore->is_dry_run)
         return true;
     restore->is_confirmed = confirm(restore) && is_same_bucket(restore);
     return restore->is_confirmed && key_writes_run(changes);
@@ -177,9 +200,10 @@ static void print_json(const KeyRestore *restore, const char *error) {
                             action_names[change->action], "result", results[change->result].name,
                             "reason", change->reason.len ? buf_text(&change->reason) : NULL));
     }
-    json_auto_t *report = json_pack(
-        "{sbso*sososI}", "done", !error, "error", error ? string_of(error) : NULL, "stream",
-        string_of(restore->stream), "keys", keys, "unchanged", (json_int_t)restore->changes.same);
+    json_auto_t *report =
+        json_pack("{sbso*sososI}", "done", !error && !restore->is_dry_run, "error",
+                  error ? string_of(error) : NULL, "stream", string_of(restore->stream), "keys",
+                  keys, "unchanged", (json_int_t)restore->changes.same);
     json_object_update_missing(report, restore->reader->head);
     json_object_del(report, "config");
     (void)json_dumpf(report, stdout, JSON_COMPACT | JSON_ENSURE_ASCII);
@@ -223,9 +247,9 @@ static void print_text(const KeyRestore *restore, const char *error) {
 }
 
 int key_restore_finish(KeyRestore *restore, const char *error) {
-    const int code = error && !restore->is_confirmed ? NOT_RESTORED
-                     : count_left(restore)           ? INCOMPLETE
-                                                     : RESTORED;
+    const int code = error && !restore->is_confirmed                ? NOT_RESTORED
+                     : restore->is_confirmed && count_left(restore) ? INCOMPLETE
+                                                                    : RESTORED;
 
     (restore->is_json ? print_json : print_text)(restore, error);
     key_changes_done(&restore->changes);

@@ -8,7 +8,8 @@ typedef struct KeyRestore {
     Side *to;
     BackupReader *reader;
     const char *stream, *keys;
-    bool is_forced, is_json;
+    bool is_forced, is_json, is_dry_run;
+    bool only_absent; /* as in KeyChanges */
 
     /* Private */
     Buf filter;
@@ -17,8 +18,12 @@ typedef struct KeyRestore {
     bool is_confirmed;
 } KeyRestore;
 
-/* Before the reader is open, and after. False: the side's error is set. */
+/* These three come in turn. The second reads an open reader, and may be repeated with another copy.
+ * False: the side's error is set. */
 bool key_restore_prepare(KeyRestore *restore);
+bool key_restore_compare(KeyRestore *restore);
 bool key_restore_run(KeyRestore *restore);
+/* The copy that was compared last has a key to write. */
+bool key_restore_is_useful(const KeyRestore *restore);
 /* Prints the result, frees all, and returns the exit code. error: NULL after a success. */
 int key_restore_finish(KeyRestore *restore, const char *error);

@@ -4,30 +4,56 @@
 #include <string.h>
 
 #include "admin/admin_connect.h"
-#include "admin/restore/key_restore.h"
+#include "admin/restore/copy_choice.h"
+#include "admin/restore/copy_preview.h"
+#include "admin/restore/local_time.h"
 #include "admin/restore/stream_restore.h"
 #include "cli/printable.h"
+#include "io/clock.h"
 #include "proto/bucket.h"
+#include "proto/timefmt.h"
 
 enum { CODE_NO_PEERS = 10005, CODE_NOT_CLUSTERED = 10074 };
 
-/* These go on to export-stream as they are. */
-static const char *const passed_flags[] = {"--config",    "--at",          "--from",
-                                           "--key-file",  "--work-dir",    "--endpoint",
-                                           "--s3-region", "--ca-file",     "--credentials-file",
-                                           "--history",   "--operator-dir"};
-enum { PASSED_FLAGS = sizeof passed_flags / sizeof passed_flags[0] };
+/* The clocks of the servers and of this machine may differ by so much. */
+enum { CLOCK_SKEW_S_MAX = 60 };
+
+#define NAME_EXISTS "a stream of that name exists"
 
 typedef struct RestoreCommand {
     Admin admin;
     const char *target, *stream, *account, *as, *json;
     const Arguments *arguments;
+    Buf at; /* in UTC; empty: none is given */
+    int64_t at_ns;
+    bool wants_deleted, is_dry_run;
     StreamRename rename;
+    CopyChoice choice;
     BackupReader reader;
     StreamRestore restore;
-    KeyRestore keys; /* instead, with --keys */
+    KeyRestore keys; /* instead, for a live key-value bucket */
     json_t *login;   /* what the server says of it; may be NULL */
 } RestoreCommand;
+
+static const char *read_time(RestoreCommand *command, const char *text) {
+    const Status status = text ? local_time_parse(slice_of_text(text), &command->at_ns) : OK;
+
+    if (status == ERR_RANGE)
+        return "the time of --at did not occur in this machine's zone. Give it with its offset, as "
+               "in 2026-12-01T10:00:00+01:00";
+    if (status != OK)
+        return "--at takes a time such as 2026-12-01T09:00:00Z, or a local one such as "
+               "'2026-12-01 10:00:00'";
+    if (text)
+        time_write(&command->at, command->at_ns);
+    return NULL;
+}
+
+/* A key-value bucket that turns out to exist then gets its absent keys back. */
+static bool may_put_keys(const RestoreCommand *command) {
+    return bucket_is_kv_stream(slice_of_text(command->stream)) && !command->as &&
+           !flag_is_given(command->arguments, "replicas");
+}
 
 /* Returns the mistake, or NULL. */
 static const char *read_flags(RestoreCommand *command, const Arguments *arguments) {
@@ -40,13 +66,17 @@ static const char *read_flags(RestoreCommand *command, const Arguments *argument
     command->keys.keys = flag_text(arguments, "keys");
     command->keys.is_forced = flag_is_given(arguments, "force");
     command->keys.is_json = command->json != NULL;
+    command->wants_deleted = command->keys.only_absent = flag_is_given(arguments, "deleted");
+    command->is_dry_run = command->keys.is_dry_run = flag_is_given(arguments, "dry-run");
     const bool has_folder = command->admin.operator_dir || getenv("HOLDWATER_OPERATOR_DIR");
     if (flag_is_given(arguments, "config") ? command->target != NULL
                                            : !command->target && !has_folder)
         return "give either TARGET or -c FILE";
     if (command->keys.keys && (command->as || flag_is_given(arguments, "replicas")))
         return "--keys writes to the live bucket, so it takes neither --as nor --replicas";
-    return command->keys.is_forced && !command->keys.keys ? "--force needs --keys" : NULL;
+    if (command->keys.is_forced && !command->keys.keys && !may_put_keys(command))
+        return "--force is for putting keys back into a live key-value bucket";
+    return read_time(command, flag_text(arguments, "at"));
 }
 
 /* Empty: not known, as the user may not ask. */
@@ -76,15 +106,6 @@ static bool choose_account(RestoreCommand *command) {
     return true;
 }
 
-/* The server would refuse it too, but only after the backups are fetched. */
-static bool is_name_free(RestoreCommand *command) {
-    Side *to = &command->admin.side;
-    if (succeeded(side_call(to, NULL, "STREAM.INFO.%s", command->rename.name.ptr)))
-        return side_fail(to, "a stream of that name exists. Choose another name with --as, put a "
-                             "bucket's keys back with --keys, or delete the stream first");
-    return to->code == CODE_NO_STREAM;
-}
-
 static void print_warnings(const RestoreCommand *command, const char *member) {
     const json_t *lines = json_object_get(command->reader.head, member);
 
@@ -92,29 +113,132 @@ static void print_warnings(const RestoreCommand *command, const char *member) {
         print_safely(stderr, "warning: %s\n", json_string_value(json_array_get(lines, i)));
 }
 
-static bool open_backup(RestoreCommand *command) {
-    enum { FIXED = 6 };
-    const char *words[FIXED + 2 * PASSED_FLAGS + 3] = {
-        "holdwater", "export-stream", "--stream", command->stream, "--account", command->account};
-    size_t count = FIXED;
+/* ---- the point in time ---- */
 
-    for (size_t i = 0; i < PASSED_FLAGS; i++) {
-        const char *value = flag_text(command->arguments, passed_flags[i] + strlen("--"));
-        if (!value)
-            continue;
-        words[count++] = passed_flags[i];
-        words[count++] = value;
-    }
-    words[count++] = "--";
-    words[count] = command->target;
-    const bool is_open = backup_reader_open(&command->reader, words);
+static const char *time_given(RestoreCommand *command) {
+    return command->at.len ? buf_text(&command->at) : NULL;
+}
+
+static const char *time_chosen(const RestoreCommand *command) {
+    return text_of(command->reader.head, "time");
+}
+
+/* Returns is_open. */
+static bool show(RestoreCommand *command, bool is_open) {
+    const CopyChoice *choice = &command->choice;
+
+    copy_choice_finish(&command->choice);
     print_warnings(command, "problems");
     print_warnings(command, "warnings");
-    if (is_open)
-        return true;
-    const char *error = text_of(command->reader.head, "error");
-    return side_fail(&command->admin.side, "%s", error[0] ? error : "the backup was not read");
+    if (!is_open || command->json)
+        return is_open;
+    if (choice->passed)
+        (void)printf("Nothing can be brought back from before the last %s.\n",
+                     choice->passed > 1 ? "removals" : "removal");
+    copy_preview_print(command->stream, command->reader.head, choice->search);
+    return true;
 }
+
+/* A local time with a Z added may be hours ahead, and the newest backup has the mistake. */
+static bool check_future(RestoreCommand *command) {
+    const int64_t now_ns = clock_wall_ns();
+    Buf text = {0};
+
+    if (!command->at.len || command->at_ns <= now_ns + (int64_t)CLOCK_SKEW_S_MAX * NS_PER_S)
+        return true;
+    local_time_write(&text, command->at_ns, now_ns);
+    side_fail(&command->admin.side,
+              "--at is in the future: %s. A Z means UTC: leave it out for local time",
+              buf_text(&text));
+    buf_done(&text);
+    return false;
+}
+
+/* Puts the reason for a search before the reason of its failure. */
+static bool fail_after(RestoreCommand *command, const char *reason) {
+    char *why = slice_to_text(buf_slice(&command->admin.error));
+
+    side_fail(&command->admin.side, "%s, and %s", reason, why);
+    mem_free(why);
+    return false;
+}
+
+/* The stream was empty at the time asked for. Only the operator may choose another. */
+static bool propose_earlier(RestoreCommand *command) {
+    Buf reason = {0};
+
+    buf_printf(&reason, "it had no %s at %s", copy_preview_noun(command->stream),
+               time_given(command));
+    if (show(command, copy_choice_before_removal(&command->choice, time_given(command))))
+        side_fail(&command->admin.side,
+                  "%s. For the point before the removal, run the command again with --at %s",
+                  buf_text(&reason), time_chosen(command));
+    else
+        fail_after(command, buf_text(&reason));
+    buf_done(&reason);
+    return false;
+}
+
+static bool open_whole(RestoreCommand *command) {
+    CopyChoice *choice = &command->choice;
+
+    if (command->wants_deleted && !command->at.len)
+        return show(command, copy_choice_before_removal(choice, NULL));
+    const CopyState state =
+        command->at.len ? copy_choice_at(choice, time_given(command)) : copy_choice_last(choice);
+    if (state != COPY_USELESS)
+        return show(command, state == COPY_USEFUL);
+    if (command->at.len)
+        return propose_earlier(command);
+    return show(command, copy_choice_before_removal(choice, NULL)) ||
+           fail_after(command, "it is empty in the newest backup (--allow-empty restores that)");
+}
+
+/* A restore never overwrites a stream, so this only shows what a copy would have. */
+static bool propose_copy(RestoreCommand *command) {
+    Side *to = &command->admin.side;
+
+    if (command->rename.is_needed || command->at.len)
+        return side_fail(to, NAME_EXISTS ". Choose another name with --as, put a bucket's keys "
+                                         "back with --keys, or delete the stream first");
+    if (!show(command, copy_choice_before_removal(&command->choice, NULL)))
+        return fail_after(command, NAME_EXISTS " (--as restores a copy beside it)");
+    return side_fail(to,
+                     NAME_EXISTS ". For a copy beside it, add: --at %s --as NAME\nOr delete the "
+                                 "stream if it has nothing that you need, and add only that --at",
+                     time_chosen(command));
+}
+
+/* ---- keys ---- */
+
+/* --force must not go on to an earlier removal when a run is repeated. */
+static bool put_keys(RestoreCommand *command) {
+    CopyChoice *choice = &command->choice;
+    KeyRestore *keys = choice->keys = &command->keys;
+    bool is_as_asked = true;
+
+    if (!key_restore_prepare(keys))
+        return false;
+    if (command->at.len || !keys->only_absent) {
+        const CopyState state = copy_choice_at(choice, time_given(command));
+        if (state != COPY_USELESS || command->at.len || keys->changes.has_later_write)
+            return show(command, state != COPY_FAILED) && key_restore_run(keys);
+        keys->only_absent = true;
+        is_as_asked = false;
+    }
+    if (!show(command, copy_choice_before_removal(choice, NULL)))
+        return fail_after(command, is_as_asked ? "the bucket exists"
+                                               : "no key differs from the newest backup");
+    if (keys->is_forced && (!is_as_asked || choice->passed))
+        return side_fail(keys->to,
+                         "%s leaves nothing to put back. For the keys of an earlier time, add: "
+                         "--deleted --at %s",
+                         is_as_asked ? "the last removal" : "the newest backup",
+                         time_chosen(command));
+    return key_restore_run(keys);
+}
+
+/* ---- a whole stream ---- */
 
 /* A policy names its bucket, and users of its account. Elsewhere those names mean others. */
 static void drop_foreign_policy(const RestoreCommand *command) {
@@ -163,16 +287,27 @@ static bool run(RestoreCommand *command) {
     if (!stream_rename_init(&command->rename, command->stream,
                             command->as ? command->as : command->stream))
         return side_fail(to, "the name is not valid: use letters, digits, - and _");
-    if (!admin_connect(&command->admin, ADMIN_APP) || !choose_account(command))
+    if (!check_future(command) || !admin_connect(&command->admin, ADMIN_APP) ||
+        !choose_account(command))
         return false;
+    command->choice =
+        (CopyChoice){to, &command->reader, command->arguments, command->stream, command->account};
     if (command->keys.keys)
-        return key_restore_prepare(&command->keys) && open_backup(command) &&
-               key_restore_run(&command->keys);
-    if (!is_name_free(command) || !open_backup(command))
+        return put_keys(command);
+    if (succeeded(side_call(to, NULL, "STREAM.INFO.%s", command->rename.name.ptr))) {
+        if (!may_put_keys(command) || (command->at.len && !command->wants_deleted))
+            return propose_copy(command);
+        command->keys.keys = ">";
+        command->keys.only_absent = true;
+        return put_keys(command);
+    }
+    if (to->code != CODE_NO_STREAM || !open_whole(command))
         return false;
+    if (command->is_dry_run)
+        return true;
     drop_foreign_policy(command);
     drop_rules_of_copy(command);
-    if (flag_is_given(command->arguments, "at"))
+    if (command->at.len || command->choice.search)
         disable_rules(command);
     if (stream_restore_run(&command->restore))
         return true;
@@ -216,16 +351,15 @@ static void print_text(const RestoreCommand *command, const char *error) {
                      restore->exists ? "is created, but not verified" : "is not restored", error);
         return;
     }
+    if (command->is_dry_run)
+        return;
     print_safely(stdout,
                  "%s%s%s: restored as of %s from the backup of %s: %lld messages, %lld consumers, "
                  "%lld replicas\n",
                  account, account[0] ? " > " : "", name, text_of(head, "time"),
                  text_of(head, "server"), restore->messages, restore->consumers, restore->replicas);
-    if (is_object_bucket(command) && restore->objects)
+    if (is_object_bucket(command))
         (void)printf("Objects in the bucket: %lld\n", restore->objects);
-    else if (is_object_bucket(command))
-        (void)puts("The bucket had no objects at that time. To get deleted ones back, restore it "
-                   "again with --as and an earlier --at");
     if (restore->removed)
         (void)printf("%lld of these messages have since expired or been consumed\n",
                      restore->removed);
@@ -239,12 +373,19 @@ static void print_text(const RestoreCommand *command, const char *error) {
                      name);
 }
 
-static int finish(const RestoreCommand *command, const char *error) {
-    const bool has_problems =
-        json_array_size(json_object_get(command->reader.head, "problems")) > 0;
+static int finish(RestoreCommand *command, const char *error) {
+    const json_t *head = command->reader.head;
+    const bool has_problems = json_array_size(json_object_get(head, "problems")) > 0;
 
+    if (command->keys.keys) { /* their copy is whole, but a search may have missed a removal */
+        const int code = key_restore_finish(&command->keys, error);
+        return code == RESTORED && json_object_get(command->choice.search, "unsure") ? INCOMPLETE
+                                                                                     : code;
+    }
     (command->json ? print_json : print_text)(command, error);
-    return !command->restore.exists ? NOT_RESTORED : error || has_problems ? INCOMPLETE : RESTORED;
+    if (error && !command->restore.exists)
+        return NOT_RESTORED;
+    return error || has_problems ? INCOMPLETE : RESTORED;
 }
 
 int restore_command_run(const Arguments *arguments) {
@@ -256,11 +397,14 @@ int restore_command_run(const Arguments *arguments) {
 
     if (mistake)
         return arguments_refuse(arguments, "%s", mistake);
-    if (!flag_number(arguments, "replicas", 1, REPLICAS_MAX, &command.restore.replicas))
+    if (!flag_number(arguments, "replicas", 1, REPLICAS_MAX, &command.restore.replicas)) {
+        buf_done(&command.at);
         return EXIT_USAGE;
+    }
     const char *error = run(&command) ? NULL : buf_text(&command.admin.error);
-    const int code =
-        command.keys.keys ? key_restore_finish(&command.keys, error) : finish(&command, error);
+    const int code = finish(&command, error);
+    copy_choice_done(&command.choice);
+    buf_done(&command.at);
     backup_reader_close(&command.reader);
     stream_rename_done(&command.rename);
     json_decref(command.login);

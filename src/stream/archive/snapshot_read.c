@@ -51,6 +51,8 @@ Status snapshot_read_next(SnapshotReader *reader) {
     reader->failed_reads = 0;
     if (status == OK) {
         write_message(reader, &msg);
+        if (reader->on_message)
+            reader->on_message(reader, &msg);
         stored_msg_done(&msg);
     } else { /* the archive shows an unreadable message as deleted; the snapshot reports it */
         if (reader->damaged++ == 0)

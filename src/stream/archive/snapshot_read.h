@@ -13,6 +13,8 @@ typedef struct SnapshotReader {
     Buf plain;                       /* the caller takes from it */
     uint64_t damaged, first_damaged; /* messages that are left out; the sequence of the first */
     int64_t start_ns;
+    /* It sees each message that is appended. The caller may set it. */
+    void (*on_message)(struct SnapshotReader *reader, const StoredMsg *msg);
 } SnapshotReader;
 
 /* Appends the state and the first consumers to plain. */

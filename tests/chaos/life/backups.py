@@ -97,7 +97,7 @@ def restore_stream(life):
             life.watchers.restart(life.nodes)
         node = life.chance.choice(life.nodes)
         words = ("--stream", application.stream, "--to", node.url.replace("//", "//a:a@"), "--work-dir", life.site.folder)
-        life.holdwater("restore", "-c", node.conf_path, *words, codes=life.store_codes(life.nodes))
+        life.holdwater("restore", "-c", node.conf_path, *words, "--allow-empty", codes=life.store_codes(life.nodes))
         application.model = saved[application]
         life.settle()
         life.check_content()
