@@ -1,7 +1,6 @@
 """The everyday commands of the manual run as printed, on init's cluster and in the shell of its env.sh."""
 
 import re
-from datetime import UTC, datetime
 
 from lib.cluster.replicas import create_filled, messages_of, until_on
 from lib.cluster.runbook import on_call
@@ -9,7 +8,7 @@ from lib.paths import ROOT
 from lib.server import until
 from run import test
 
-PRINTED_TIME = "2026-12-01T09:00:00Z"
+PRINTED_TIME = "2026-12-01 04:00:00"
 
 
 def section(page, title):
@@ -28,11 +27,14 @@ def commands(page, title):
 def the_page_on_backups_runs_as_printed(context):
     with on_call(context) as (cluster, runbook), cluster["n1"].wire() as wire:
         messages = create_filled(wire, "ORDERS", 3)
-        runbook.shell("nats kv add config; nats kv put config flags.checkout on")
-        runbook.shell("nats object add photos; echo cat >cat.jpg; nats object put photos cat.jpg --force")
+        runbook.shell("nats kv add config; nats kv put config flags.checkout on; nats kv put config flags.search v2")
+        for bucket in "photos", "invoices":
+            runbook.shell(f"nats object add {bucket}; echo cat >cat.jpg; nats object put {bucket} cat.jpg --force")
         runbook.until_over()
-        good = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+        good = runbook.shell("date '+%F %T.%N'").strip()
         runbook.shell("nats kv put config flags.checkout off; nats stream rm ORDERS --force; nats object rm photos cat.jpg --force")
+        for mistake in "nats kv del config flags.search", "nats object rm invoices cat.jpg", "nats object rm invoices":
+            runbook.shell(f"{mistake} --force")
 
         def backup_page(title):
             return [block.replace(PRINTED_TIME, good) for block in commands("operations/backup", title)]
@@ -42,15 +44,18 @@ def the_page_on_backups_runs_as_printed(context):
 
         checked = runbook.shell(*backup_page("Check the backups"))
         assert checked.count("backed up to") == 3 and "KV_config" in checked, checked
-        (put_back,) = backup_page("Put keys back")
-        runbook.shell(f"{{\n{put_back}}} <<<yes")
+        deleted, overwritten = backup_page("Put keys back")
+        runbook.shell(f"{{\n{deleted}}} <<<yes")
+        until(lambda: runbook.shell("nats kv get config flags.search --raw").strip() == "v2", "the deleted key")
+        runbook.shell(f"{{\n{overwritten}}} <<<yes")
         until_flag_is_on("config")
 
-        for block in backup_page("Get one stream back"):
-            runbook.shell(block)
+        for line in "".join(backup_page("Get one stream back")).splitlines():
+            runbook.shell(line)
         until_on(wire, "ORDERS", 3)
         assert messages_of(wire, "ORDERS") == messages
-        assert "cat.jpg" in runbook.shell("nats object ls photos-old")
+        for bucket in "photos-old", "invoices":
+            assert "cat.jpg" in runbook.shell(f"nats object ls {bucket}")
 
         (gather,) = backup_page("Backups in a folder")
         target = re.search(r"backed up to (\S+)/", checked)[1]
