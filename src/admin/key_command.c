@@ -29,6 +29,16 @@ typedef struct Verb {
     void (*print)(json_t *result);
 } Verb;
 
+/* --json prints the rest of an answer. No flag takes the digest of a key's grants. */
+static void drop_protocol_fields(json_t *answer) {
+    const json_t *keys = json_object_get(answer, "keys");
+
+    json_object_del(answer, "type");
+    json_object_del(answer, "grants_digest");
+    for (size_t i = 0; i < json_array_size(keys); i++)
+        json_object_del(json_array_get(keys, i), "grants_digest");
+}
+
 /* Takes body. */
 static json_t *call(KeyCommand *command, const char *verb, json_t *body) {
     Side *side = &command->admin.side;
@@ -39,7 +49,7 @@ static json_t *call(KeyCommand *command, const char *verb, json_t *body) {
     }
     json_t *answer = side_call(side, body, "HW.S3KEY.%s", verb);
     if (answer)
-        json_object_del(answer, "type");
+        drop_protocol_fields(answer);
     else if (side->code == CODE_NEEDS_SYSTEM)
         side_fail(side, "only a user of the system account may manage keys. Use --operator-dir, "
                         "or set NATS_USER and NATS_PASSWORD. A server without such a user needs: "

@@ -146,6 +146,19 @@ def only_administrators_manage_keys_and_nobody_else_sees_a_secret(context):
 
 
 @test(servers=(1,))
+def an_update_of_a_key_can_demand_the_grants_that_it_saw(context):
+    with context.start() as servers, servers[0].wire(**SYSTEM) as wire:
+        assert "grants_digest" not in key(servers[0], "create web --kv a:rw --kv b:rw")
+        [seen] = wire.api("HW.S3KEY.LIST")["keys"]
+        update = {field: seen[field] for field in ("access_key", "grants_digest")}
+        for _ in range(2):  # a repeated request succeeds again
+            assert wire.api("HW.S3KEY.UPDATE", update | {"kv": ["a:rw"]})["kv"] == ["a:rw"]
+        for stale in ({"kv": ["a:rw", "b:rw", "c:r"]}, {"never_expires": True}):
+            assert "changed the key's grants" in wire.api("HW.S3KEY.UPDATE", update | stale)["error"]["description"]
+        assert wire.api("HW.S3KEY.LIST")["keys"][0]["kv"] == ["a:rw"]
+
+
+@test(servers=(1,))
 def key_requests_are_checked_repeatable_and_paged(context):
     with context.start(conf=ACCOUNTS.replace("SYS {", "B { jetstream: enabled }\n SYS {")) as servers:
         server, pair = servers[0], Key("X")

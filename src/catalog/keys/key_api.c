@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/ascii.h"
+#include "base/hash.h"
 #include "base/sort.h"
 #include "catalog/catalog_private.h"
 #include "catalog/keys/catalog_keys.h"
@@ -18,6 +19,7 @@
 #include "proto/json_members.h"
 #include "proto/sealed_box.h"
 #include "proto/timefmt.h"
+#include "stream/client/requests.h"
 
 enum { NAME_BYTES_MAX = 64, PAGE_BYTES = 256 * 1024 };
 
@@ -29,7 +31,7 @@ typedef struct KeyRequest {
     size_t grant_counts[KEY_GRANT_KINDS];
     int64_t ttl_ns, keep_ns;
     bool never_expires;
-    Slice after, access_key;
+    Slice after, access_key, grants_digest;
 } KeyRequest;
 
 #define GRANT_ROW(kind, word)                                                                      \
@@ -49,6 +51,7 @@ static const JsonField create_rows[] = {
 static const JsonField update_rows[] = {
     JSON_ROW(KeyRequest, access_key, "access_key", JSON_STRING),
     JSON_ROW(KeyRequest, never_expires, "never_expires", JSON_BOOL),
+    JSON_ROW(KeyRequest, grants_digest, "grants_digest", JSON_STRING),
     RIGHTS_ROWS,
 };
 static const JsonField rotate_rows[] = {
@@ -167,6 +170,13 @@ static void describe_old_secrets(const StoredKey *key, int64_t now_ns, Buf *out)
     buf_append_char(out, ']');
 }
 
+/* The result lies in the turn's arena. */
+static Slice digest_of_grants(const JetStream *js, const StoredKey *key) {
+    return turn_printf(js->home, "%016llx%016llx",
+                       (unsigned long long)hash_checksum(key->buckets.ptr, key->buckets.len),
+                       (unsigned long long)hash_checksum(key->grants.ptr, key->grants.len));
+}
+
 /* Members of a JSON object, without the secret. */
 static void describe_key(const JetStream *js, const StoredKey *key, Buf *out) {
     json_add_text(out, "name", key->name);
@@ -179,6 +189,7 @@ static void describe_key(const JetStream *js, const StoredKey *key, Buf *out) {
     buf_append_char(out, '}');
     for (KeyGrantKind kind = 0; kind < KEY_GRANT_KINDS; kind++)
         describe_grants(key->grants, kind, out);
+    json_add_text(out, "grants_digest", digest_of_grants(js, key));
     json_add_true_if(out, "login", key->is_login);
     describe_old_secrets(key, jetstream_now_ns(js), out);
     json_add_time(out, "created", key->created_ns);
@@ -399,6 +410,19 @@ static const StoredKey *begin_change(ApiCall *call, const JsonSchema *schema, Ke
     return key;
 }
 
+/* A request that is repeated finds the grants that it has set itself. draft is NULL if it sets
+ * none. */
+static bool check_digest(const JetStream *js, const StoredKey *key, const StoredKey *draft,
+                         Slice expected, Buf *why) {
+    const Slice digest = digest_of_grants(js, key);
+
+    if (expected.len && !slice_equal(expected, digest) &&
+        !(draft && slice_equal(digest, digest_of_grants(js, draft))))
+        buf_append_lit(why,
+                       "somebody has changed the key's grants meanwhile, so nothing was saved");
+    return why->len == 0;
+}
+
 void key_api_on_update(ApiCall *call) {
     KeyRequest request = {0};
     const StoredKey *key = begin_change(call, &update_schema, &request);
@@ -414,6 +438,7 @@ void key_api_on_update(ApiCall *call) {
     if (request.never_expires && request.ttl_ns)
         buf_append_lit(&why, "give either ttl or never_expires");
     if (why.len == 0 && (keeps_grants || set_grants(call, &request, &draft, &why)) &&
+        check_digest(call->js, key, keeps_grants ? NULL : &draft, request.grants_digest, &why) &&
         (draft.is_login == key->is_login || check_name_is_free(call->js, key->name, &why)) &&
         set_expiry(jetstream_now_ns(call->js), request.ttl_ns, &draft.expires_ns, &why))
         catalog_propose_key(call->js->catalog, &draft, call);
