@@ -3,7 +3,11 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/extension/hw_api.h"
+#include "jetstream/extension/lease.h"
+#include "jetstream/extension/object_keys.h"
 #include "proto/base64.h"
+#include "proto/bucket.h"
+#include "proto/json_members.h"
 #include "proto/subject.h"
 #include "proto/timefmt.h"
 #include "stream/call/call.h"
@@ -39,7 +43,7 @@ typedef struct KeysBody {
     Slice filter, prefix, contains, after, from, to;
     uint64_t limit, as_of_seq;
     int64_t as_of_ns;
-    bool has_as_of_time, count_only, values, revisions, expiry, deleted, folders;
+    bool has_as_of_time, count_only, values, revisions, expiry, deleted, folders, objects;
 } KeysBody;
 
 static const JsonField keys_rows[] = {
@@ -58,6 +62,7 @@ static const JsonField keys_rows[] = {
     JSON_ROW(KeysBody, revisions, "revisions", JSON_BOOL),
     JSON_ROW(KeysBody, expiry, "expiry", JSON_BOOL),
     JSON_ROW(KeysBody, deleted, "deleted", JSON_BOOL),
+    JSON_ROW(KeysBody, objects, "objects", JSON_BOOL),
 };
 static const JsonSchema keys_schema = JSON_SCHEMA("KeysRequest", keys_rows);
 
@@ -151,6 +156,15 @@ static void write_expiry(Buf *out, int64_t due_ns) {
     buf_append_char(out, '"');
 }
 
+static void write_lease(Buf *out, const Lease *lease) {
+    if (!lease)
+        return;
+    buf_append_lit(out, ",\"lease\":{");
+    if (lease_ends_at(lease) != INT64_MAX)
+        json_add_time(out, "ends", lease_ends_at(lease));
+    buf_append_char(out, '}');
+}
+
 /* msg: NULL when it was not needed, or is damaged. */
 static void write_key(KeysWalk *walk, Slice subject, uint64_t seq, const MsgSlot *slot,
                       const StoredMsg *msg) {
@@ -171,8 +185,10 @@ static void write_key(KeysWalk *walk, Slice subject, uint64_t seq, const MsgSlot
     buf_append_char(out, '"');
     if (slot->is_tombstone)
         buf_append_lit(out, ",\"deleted\":true");
-    if (walk->body.expiry)
+    if (walk->body.expiry) {
         write_expiry(out, stream_expires_at(walk->stream, seq, msg ? msg->headers : LIT("")));
+        write_lease(out, lease_find(walk->stream, seq));
+    }
     if (msg && walk->body.values)
         write_value(out, msg);
     else if (walk->body.values)
@@ -406,6 +422,25 @@ static bool find_point(KeysWalk *walk) {
     return true;
 }
 
+/* A filter would narrow the permission that the request needs (bus/extensions.c), and not the list.
+ */
+static bool can_list_objects(const KeysWalk *walk) {
+    const KeysBody *body = &walk->body;
+    return bucket_is_object_stream(walk->call->stream) && !body->filter.len &&
+           !body->contains.len && !body->from.len && !body->to.len && !body->as_of_seq &&
+           !body->has_as_of_time && !body->count_only && !body->values && !body->expiry &&
+           !(body->deleted && body->folders);
+}
+
+static void list_objects(KeysWalk *walk) {
+    const KeysBody *body = &walk->body;
+    const ObjectKeysQuery query = {body->prefix, body->after, body->limit, body->folders,
+                                   body->deleted};
+
+    object_keys_answer(walk->call, walk->stream, &query);
+    walk_free(walk);
+}
+
 void api_on_hw_keys(ApiCall *call) {
     Stream *stream = api_call_stream(call);
     if (stream && !stream->config->allow_direct && hw_call_is_limited(call)) {
@@ -431,7 +466,8 @@ void api_on_hw_keys(ApiCall *call) {
     else if (json_read(call->body, &keys_schema, JSON_STRICT, walk->arena, &walk->body, &why))
         error = api_error_with(api_arena(call), JSInvalidJSONErr, buf_slice(&why));
     else if ((walk->body.filter.len && !subject_is_valid(walk->body.filter)) ||
-             (walk->body.as_of_seq && walk->body.has_as_of_time))
+             (walk->body.as_of_seq && walk->body.has_as_of_time) ||
+             (walk->body.objects && !can_list_objects(walk)))
         error = api_error(JSBadRequestErr);
     else if (!find_point(walk))
         error = api_error_with_u64(api_arena(call), HWSequenceNotReachedF,
@@ -446,6 +482,10 @@ void api_on_hw_keys(ApiCall *call) {
         walk->body.limit = KEYS_LIMIT_DEFAULT;
     if (walk->body.limit > KEYS_LIMIT_MAX)
         walk->body.limit = KEYS_LIMIT_MAX;
+    if (walk->body.objects) {
+        list_objects(walk);
+        return;
+    }
     walk->body.revisions |= walk->body.expiry;
     walk->literal = common_begin(&walk->body);
     buf_append(&walk->after, walk->body.after);

@@ -368,6 +368,35 @@ static void a_range_of_an_object_is_read(void **state) {
                         "NATS/1.0 404 No Bucket||");
 }
 
+static void assert_has(const char *got, const char *want) {
+    if (!strstr(got, want))
+        assert_string_equal(got, want);
+}
+
+#define OBJECTS(more) world_ask(API "HW.KEYS.OBJ_o", "{\"objects\":true" more "}")
+
+static void objects_are_listed_by_name_and_folder(void **state) {
+    (void)state;
+    make_object();
+    (void)world_ask("$O.o.M.YS94", "{\"name\":\"a/x\",\"nuid\":\"N3\"}");
+    (void)world_ask("$O.o.M.YS95", "{\"name\":\"a/y\",\"nuid\":\"N4\"}");
+    assert_has(OBJECTS(",\"folders\":true,\"limit\":2"),
+               "\"keys\":[{\"key\":\"a/\"},{\"key\":\"link\",\"seq\":7,\"time\":\"T\",\"size\":0,"
+               "\"link\":true}],\"more\":true,\"last\":\"link\"}");
+    assert_has(OBJECTS(",\"folders\":true,\"after\":\"a/\""), "\"keys\":[{\"key\":\"link\"");
+    assert_has(
+        OBJECTS(",\"after\":\"lost\""),
+        "\"keys\":[{\"key\":\"name\",\"seq\":5,\"time\":\"T\",\"size\":23}],\"more\":false}");
+    assert_has(OBJECTS(",\"prefix\":\"a/\",\"after\":\"a/x\""),
+               "\"keys\":[{\"key\":\"a/y\",\"seq\":10,\"time\":\"T\",\"size\":0}],\"more\":false}");
+    assert_has(OBJECTS(",\"prefix\":\"gone\""), "\"keys\":[],\"more\":false}");
+    assert_has(OBJECTS(",\"deleted\":true,\"limit\":1"),
+               "\"keys\":[],\"more\":true,\"last\":\"a/x\"}");
+    assert_has(OBJECTS(",\"filter\":\"$O.o.C.N1\""), "\"err_code\":10003");
+    make_bucket("");
+    assert_has(world_ask(API "HW.KEYS.KV_b", "{\"objects\":true}"), "\"err_code\":10003");
+}
+
 /* Until the newest message of the key has that operation's headers. */
 static const char *wait_for_end(const char *key, const char *why) {
     char subject[64];
@@ -402,6 +431,16 @@ static void a_lease_is_had_by_one_and_ends_with_its_time(void **state) {
                         "{\"stream\":\"KV_b\",\"seq\":5}");
     assert_string_equal(world_ask_with("$KV.b.l", LEASE("1h"), "me"),
                         "{\"stream\":\"KV_b\",\"seq\":6}");
+}
+
+static void keys_tell_their_leases_with_their_expiry(void **state) {
+    (void)state;
+    make_bucket("");
+    (void)world_ask_with("$KV.b.l", LEASE("1h"), "me");
+    put("$KV.b.plain", "x", 2);
+    assert_has(world_ask(API "HW.KEYS.KV_b", "{\"expiry\":true}"),
+               "\"seq\":1,\"time\":\"T\",\"lease\":{\"ends\":\"T\"}},"
+               "{\"key\":\"$KV.b.plain\",\"seq\":2,\"time\":\"T\"}]");
 }
 
 static void a_lease_is_refreshed_by_touch_and_survives_a_restart(void **state) {
@@ -500,6 +539,8 @@ int main(void) {
         TEST(who_may_not_publish_a_key_may_not_touch_it),
         TEST(a_touch_needs_a_stream_with_times_to_live),
         TEST(a_range_of_an_object_is_read),
+        TEST(objects_are_listed_by_name_and_folder),
+        TEST(keys_tell_their_leases_with_their_expiry),
         TEST(a_lease_is_had_by_one_and_ends_with_its_time),
         TEST(a_lease_is_refreshed_by_touch_and_survives_a_restart),
         TEST(a_bound_lease_ends_when_nobody_listens),

@@ -37,7 +37,7 @@ static bool has_lease(const Stream *stream, uint64_t seq) {
     return lease_find(stream, seq) != NULL;
 }
 
-static int64_t ends_at(const Lease *lease) {
+int64_t lease_ends_at(const Lease *lease) {
     return lease->bind.len ? lease->unbound_ns : lease->due_ns;
 }
 
@@ -90,7 +90,7 @@ static void arm(Stream *stream) {
 
 static bool is_current(void *cookie, TtlDue due) {
     const Lease *lease = lease_find(cookie, due.seq);
-    return lease && ends_at(lease) <= due.due_ns;
+    return lease && lease_ends_at(lease) <= due.due_ns;
 }
 
 static void queue(Stream *stream, uint64_t seq, int64_t due_ns) {
@@ -152,7 +152,7 @@ static void end_due(Stream *stream) {
         uint64_t seq = dues->heap[0].seq;
         ttl_queue_pop(dues);
         const Lease *lease = lease_find(stream, seq);
-        if (!lease || ends_at(lease) > now_ns)
+        if (!lease || lease_ends_at(lease) > now_ns)
             continue;
         const uint64_t mono_ns = clock_mono_ns();
         if (lease->held_until_ns > mono_ns) {
@@ -464,14 +464,14 @@ static void set_back(Stream *stream, int64_t now_ns, Map64 *moved) {
             lease->due_ns = latest_ns;
         if (lease->unbound_ns != INT64_MAX && lease->unbound_ns > latest_ns)
             lease->unbound_ns = latest_ns;
-        queue(stream, seq, ends_at(lease));
+        queue(stream, seq, lease_ends_at(lease));
     }
 }
 
 static void undo_set_back(Stream *stream, uint64_t seq, int64_t from_ns) {
     Lease *lease = lease_find(stream, seq);
     lease->due_ns = after(from_ns, lease->ttl_ns);
-    queue(stream, seq, ends_at(lease));
+    queue(stream, seq, lease_ends_at(lease));
 }
 
 const LeaseOps lease_ops = {

@@ -35,6 +35,8 @@ extern const LeaseOps lease_ops;
 
 /* NULL when there is none. */
 Lease *lease_find(const Stream *stream, uint64_t seq);
+/* The result is INT64_MAX for a bound lease whose holder is there. */
+int64_t lease_ends_at(const Lease *lease);
 /* ttl_ns 0: as before; bind empty: as before. */
 void lease_refresh(Lease *lease, int64_t now_ns, int64_t ttl_ns, Slice bind);
 /* The subject has another message than expected: seq. texts: as in PubCase. */

@@ -132,7 +132,7 @@ static void expect_held(void) {
     expect(world_ask_with("$KV.b.lock", H("HW-Lease: 1h\r\n"), "you"), "wrong last sequence: 1\"");
     expect_key("lock", true);
     expect(world_ask(API "HW.KEYS.KV_b", "{\"prefix\":\"$KV.b.lock\",\"expiry\":true}"),
-           "\"seq\":1,\"time\":\"T\"}");
+           "\"seq\":1,\"time\":\"T\",\"lease\":{");
     expect(world_ask(API "DIRECT.GET.KV_b", "{\"seq\":1,\"next_by_subj\":\"$KV.b.>\"}"),
            "Nats-Sequence: 1|");
 }

@@ -5,6 +5,7 @@ jetstream_sources += files(
   'api_object.c',
   'api_refresh.c',
   'lease.c',
+  'object_keys.c',
   'stream_refresh.c',
   'txn.c',
   'txn_cluster.c',

@@ -36,7 +36,9 @@ typedef struct Walk {
     Wait wait;
     ApiCall *call;
     Stream *stream;
+    const ListWalkOps *ops; /* NULL: call is an ObjectCall */
     ListQuery query;
+    Buf texts;          /* has the prefix and the delimiter of query */
     bool is_closing;    /* CLOSE_VERB: the first object ends it */
     uint64_t begun_seq; /* the stream's last one when it began */
     Buf from;           /* with from_seq: where it goes on in another turn */
@@ -117,7 +119,8 @@ static bool read_version(Slice *from, Arena *arena, ListEntry *out) {
 }
 
 static void write_entry(Walk *walk, ListKind kind, Slice name, const ObjectInfo *info) {
-    const bool has_version = kind != LIST_FOLDER && walk->query.scope != LIST_CURRENT;
+    const bool has_version =
+        kind != LIST_FOLDER && (walk->query.scope != LIST_CURRENT || walk->ops);
     Buf *out = &walk->entries;
     packed_write_u64(out, kind + (has_version ? KIND_WITH_VERSION : 0));
     packed_write_slice(out, name);
@@ -167,6 +170,7 @@ bool list_page_read(Slice answer, Arena *arena, ListPage *out_page) {
 static void walk_free(Walk *walk) {
     for (size_t i = 0; i < FETCHES_MAX; i++)
         wait_cancel(&walk->ahead[i]);
+    buf_done(&walk->texts);
     buf_done(&walk->from);
     buf_done(&walk->name);
     buf_done(&walk->key);
@@ -450,8 +454,9 @@ static void finish(Walk *walk, Step step) {
         buf_append(&answer, buf_slice(&walk->entries));
     }
     ApiCall *call = walk->call;
+    const ListWalkOps *ops = walk->ops;
     walk_free(walk);
-    object_answer(call, result, &(ObjectMessage){.body = buf_slice(&answer)});
+    (ops ? ops->answer : object_answer)(call, result, &(ObjectMessage){.body = buf_slice(&answer)});
     buf_done(&answer);
 }
 
@@ -488,8 +493,12 @@ static void on_waited(Wait *wait, WaitEnd end) {
         walk_on(walk);
         return;
     }
+    const ListWalkOps *ops = walk->ops;
     walk_free(walk);
-    object_abandon(call);
+    if (ops)
+        ops->abandon(call, end == WAIT_READY ? WAIT_ABANDONED : end);
+    else
+        object_abandon(call);
 }
 
 static Walk *walk_new(ApiCall *call, Stream *stream, ListQuery query) {
@@ -510,14 +519,15 @@ static Walk *walk_new(ApiCall *call, Stream *stream, ListQuery query) {
 }
 
 /* A folder that is not behind `after` is left out whole, as in S3. */
-static void run_list(ApiCall *call, Stream *stream, const ObjectMessage *request) {
-    ListQuery query;
-
-    if (!read_query(request->body, &query)) {
-        object_answer(call, (ObjectResult){OBJECT_INVALID}, NULL);
-        return;
-    }
+void list_walk_run(ApiCall *call, Stream *stream, ListQuery query, const ListWalkOps *ops) {
     Walk *walk = walk_new(call, stream, query);
+
+    walk->ops = ops;
+    buf_append(&walk->texts, query.prefix);
+    buf_append(&walk->texts, query.delimiter);
+    walk->query.prefix = slice_first(buf_slice(&walk->texts), query.prefix.len);
+    walk->query.delimiter = slice_from_at(buf_slice(&walk->texts), query.prefix.len);
+    walk->query.after = (Slice){0};
     if (slice_starts_with(query.after, query.prefix))
         set_from_behind(walk, query.after, folder_of(&query, query.after));
     else
@@ -532,6 +542,15 @@ static void run_list(ApiCall *call, Stream *stream, const ObjectMessage *request
         finish(walk, STEP_NO_MORE);
     else
         walk_on(walk);
+}
+
+static void run_list(ApiCall *call, Stream *stream, const ObjectMessage *request) {
+    ListQuery query;
+
+    if (read_query(request->body, &query))
+        list_walk_run(call, stream, query, NULL);
+    else
+        object_answer(call, (ObjectResult){OBJECT_INVALID}, NULL);
 }
 
 static void run_close(ApiCall *call, Stream *stream, const ObjectMessage *request) {

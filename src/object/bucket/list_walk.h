@@ -17,6 +17,16 @@ extern const ObjectVerb LIST_VERB;
  * empty. */
 extern const ObjectVerb CLOSE_VERB;
 
+/* These end a listing for a request of the API. Each takes call. */
+typedef struct ListWalkOps {
+    void (*answer)(ApiCall *call, ObjectResult result, const ObjectMessage *answer);
+    void (*abandon)(ApiCall *call, WaitEnd end); /* the stream has gone, or lost its lead */
+} ListWalkOps;
+
+/* This runs LIST_VERB on the stream's leader for a call that is no ObjectCall. Each object has its
+ * seq, in any scope. It copies the query's texts. ops may run before it returns. */
+void list_walk_run(ApiCall *call, Stream *stream, ListQuery query, const ListWalkOps *ops);
+
 void list_query_write(Buf *out, const ListQuery *query);
 /* Its entries lie in arena, their texts in answer. False: it is not understood. */
 bool list_page_read(Slice answer, Arena *arena, ListPage *out_page);

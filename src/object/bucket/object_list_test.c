@@ -4,6 +4,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -253,9 +254,21 @@ static int teardown(void **state) {
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, teardown)
 
+static void a_request_for_objects_keeps_its_prefix_over_many_turns(void **state) {
+    (void)state;
+    fill(0);
+    const char *got = world_ask("$JS.API.HW.KEYS.OBJ_b",
+                                "{\"objects\":true,\"prefix\":\"f07/070\",\"folders\":true}");
+    for (unsigned i = 0; strcmp(got, "silence") == 0 && i < STEPS_MAX; i++)
+        got = world_next();
+    assert_non_null(strstr(got, "\"keys\":[{\"key\":\"f07/07000\""));
+    assert_non_null(strstr(got, "\"size\":7099}],\"more\":false"));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_page_costs_only_its_entries_and_turns_are_short),
+        TEST(a_request_for_objects_keeps_its_prefix_over_many_turns),
         TEST(deleted_objects_are_read_once_and_come_back),
         TEST(an_object_with_a_damaged_description_stays_listed),
         TEST(cold_descriptions_are_fetched_together),
