@@ -147,7 +147,7 @@ export default {
     await user.visit("objects", { name: "o" });
     await user.seesColumn("Objects", ["a/", "ab", "z"]);
     await user.press("Size");
-    await user.seesColumn("Objects", ["1 B", "7 B", "9 B"], 2);
+    await user.seesColumn("Objects", ["", "1 B", "9 B"], 2);
     await user.follow("a/");
     await user.seesColumn("Objects", ["b/", "y"]);
     await user.page

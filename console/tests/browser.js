@@ -70,6 +70,13 @@ export class User {
     await this.page.locator("dialog").waitFor({ state: "detached" });
   }
 
+  async signIn(name, password) {
+    await this.press("Sign in");
+    await this.fill("User", name);
+    await this.fill("Password", password);
+    await this.confirm("Sign in");
+  }
+
   /** `wanted`: the texts of all elements found, or a pattern for them, joined by "|". */
   async reads(locator, wanted) {
     let texts;

@@ -193,4 +193,82 @@ export default {
     await user.press("Resume");
     await user.seesColumn("Changes", /^a\.meanwhile\|a\.3000\|/);
   },
+
+  async "a search and a watch find keys as people type them"({ start }) {
+    const keys = ["cart_12345", "cart_99", "old_cart_1234", "users.ann", "users.bob"];
+    const { user, kv } = await withBucket(
+      start,
+      keys.map((key) => [key, "v"]),
+    );
+    for (const [folder, filter, found] of [
+      ["", "cart_1234*", ["cart_12345"]],
+      ["", "an*", ["users.ann"]],
+      ["", "cart*99", ["cart_99"]],
+      ["users.", "users.bob", ["bob"]],
+    ]) {
+      await user.visit("buckets", { name: "b", folder, filter });
+      await user.seesColumn("Keys", found);
+    }
+    await user.fill("Filter keys", "cart_99");
+    await user.follow("Search all folders");
+    await user.seesColumn("Keys", ["cart_99"]);
+    await user.fill("Filter keys", ">.x");
+    await user.sees("> for all parts up to the end");
+
+    await user.visit("buckets", { name: "b", tab: "Watch", filter: "users.a" });
+    await user.sees("Waiting for changes");
+    for (const key of ["users.al", "users.bob", "cart_1", "users.ann"]) await kv.put(key, "w");
+    await user.seesColumn("Changes", ["users.ann", "users.al"]);
+    await user.fill("Keys to watch", ">.x");
+    await user.sees("> for all parts up to the end");
+  },
+
+  async "a bucket that exists is not created, and one that is gone takes no key"({ start }) {
+    const { user, server } = await start();
+    await user.visit("buckets");
+    await user.press("New bucket");
+    await user.fill("Name", "b");
+    await user.confirm("Create");
+    await user.sees("No keys here");
+    await user.follow("Key-value");
+    await user.press("New bucket");
+    await user.fill("Name", "b");
+    await user.press("Create");
+    await user.sees("b exists already");
+    await user.confirm("Cancel");
+    await user.follow("b");
+    await user.press("New key");
+    await user.fill("Key", "k");
+    await server.jsm.streams.delete("KV_b");
+    await user.press("Save");
+    await user.sees("$KV.b.k was deleted");
+  },
+
+  async "a dialog stays with its page, and asks before a draft is lost"({ start }) {
+    const { server, user } = await withBucket(start, []);
+    await server.kvm.create("other");
+    const { page } = user;
+    const isClosed = () => page.locator("dialog").waitFor({ state: "detached" });
+    await user.visit("buckets", { name: "other" });
+    await user.the("heading", "Key-value / other").waitFor();
+    await user.visit("buckets", { name: "b" });
+    await user.the("heading", "Key-value / b").waitFor();
+    await user.press("New key");
+    await user.the("dialog", "New key").waitFor();
+    await page.goBack();
+    await isClosed();
+    await page.goForward();
+    await user.the("heading", "Key-value / b").waitFor();
+
+    await user.press("New key");
+    await user.fill("Value", "draft");
+    await page.keyboard.press("Escape");
+    await page.keyboard.press("Escape");
+    await user.press("Keep editing");
+    await page.evaluate(() => history.back());
+    await user.sees("Discard what you typed?");
+    await until(() => page.url().endsWith("name=b"));
+    assert.equal(await user.the("textbox", "Value").inputValue(), "draft");
+    await user.confirm("Discard");
+  },
 };

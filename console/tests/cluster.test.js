@@ -38,6 +38,8 @@ export default {
     await user.seesNo("never");
     await user.visit("buckets", { name: "one" });
     await user.reads(user.the("region", "Stream health"), /offline: n2.*Start or reconnect n2/);
+    await user.follow("Consumers");
+    await user.sees(/Consumers may be missing.*KV_one/);
     await user.follow("Show all findings");
     await user.reads(health, /^Outage/);
     await user.follow("Cluster");

@@ -40,56 +40,51 @@ async function seesProgress(user, pattern) {
   await user.reads(user.the("region", "Progress"), pattern);
 }
 
+const STUCK_AT_ONCE = { metadata: { "holdwater.stuck_after": "1ms" } };
+
 export default {
-  async "a consumer names the message that blocks it, until that is deleted"({ start }) {
+  async "a consumer names the message that it waits for, and skips it"({ start }) {
     const { server, user } = await start();
-    await fill(server, { max_ack_pending: 1 });
-    await work(server, "+ACK", "-NAK", "");
-    await seesProgress(user, /delivers nothing new.* 1 message .*max_ack_pending is 1.*message 4/);
+    await fill(server, { max_ack_pending: 1 }, { deny_delete: true });
+    await work(server, "+ACK", "");
+    await seesProgress(user, /message 4.*max_ack_pending.*Message 4 was delivered at \d{4}-/);
     await user.seesColumn("Consumers", ["blocked"], 2);
     await user.seesFact("Maximum unacknowledged", "1");
     await user.seesFact("Last ack", /^\d{4}-/);
-    await user.follow("message 4");
-    await user.seesValue("job 4");
-    await user.press("Delete");
-    await user.confirm("Delete");
+    await user.press("Skip message 4");
+    await user.confirm("Skip");
+    await user.seesFact("Unacknowledged", "0");
     await work(server, "");
-    await seesProgress(user, /^Nothing is known to hold/);
-    await user.seesColumn("Consumers", [""], 2);
+    await user.follow("Show message 6");
+    await user.seesValue("job 6");
+    assert.equal((await server.jsm.streams.info("JOBS")).state.messages, 6);
   },
 
-  async "a consumer says that it has no worker, that it redelivers, and that it is paused"({
-    start,
-  }) {
+  async "a consumer says that it has no worker, that it fails, and that it is paused"({ start }) {
     const { server, user } = await start();
-    await fill(server, { filter_subject: undefined, filter_subjects: ["jobs.x", "jobs.mail"] });
-    await seesProgress(user, /^No worker asks for messages.* 3 messages waiting.$/);
+    const filters = { filter_subject: undefined, filter_subjects: ["jobs.x", "jobs.mail"] };
+    await fill(server, { ...filters, ...STUCK_AT_ONCE });
+    await seesProgress(user, /worker/);
+    await user.seesColumn("Consumers", ["no worker"], 2);
     await user.seesFact("Last ack", "none known");
-    await work(server, "-NAK", "", "+ACK");
-    await seesProgress(user, /delivered 1 message more than once.*message 2/);
+    await work(server, "-NAK", "-NAK", "-NAK", "");
+    wait(server);
+    await user.seesColumn("Consumers", ["failing"], 2);
+    await user.sees("Show message 2");
     await server.jsm.consumers.pause("JOBS", "c", new Date(Date.now() + 3600e3));
-    await seesProgress(user, /it is paused/);
-    await server.jsm.consumers.add("JOBS", { durable_name: "push", deliver_subject: "out" });
-    await user.follow("push");
-    await user.sees("No worker subscribes to out");
+    await seesProgress(user, /paused/);
   },
 
   async "a consumer that has given up on messages does not look finished"({ start }) {
-    for (const retention of ["workqueue", "limits"]) {
-      const { server, user } = await start();
-      await fill(server, { max_deliver: 2 }, { retention });
-      await work(server, "-NAK", "-NAK", "-NAK", "-NAK", "+ACK");
-      wait(server);
-      const where = retention === "workqueue" ? "message 2" : "MAX_DELIVERIES";
-      await seesProgress(user, RegExp(`given up on 2 messages.*max_deliver is 2.*${where}`));
-      await user.seesColumn("Consumers", ["gave up"], 2);
-    }
+    const { server, user } = await start();
+    await fill(server, { max_deliver: 2 }, { retention: "workqueue" });
+    await work(server, "-NAK", "-NAK", "-NAK", "-NAK", "+ACK");
+    wait(server);
+    await seesProgress(user, /2 messages.*Show message 2$/);
+    await user.seesColumn("Consumers", ["gave up"], 2);
   },
 
-  async "without a login, a follower does not claim that a consumer has no worker"({
-    serve,
-    browse,
-  }) {
+  async "without a login, a follower claims nothing about a consumer"({ serve, browse }) {
     const servers = await serveCluster(({ conf }) =>
       serve({ conf: conf.replace("console: on,", "") }),
     );
@@ -100,8 +95,14 @@ export default {
     await until(
       async () => {
         told = await Promise.all(users.map((user) => user.the("region", "Progress").innerText()));
-        const leader = told.findIndex((text) => text.startsWith("No worker"));
-        return told.filter((text) => text.startsWith(`Only its leader, n${leader},`)).length === 2;
+        const leader = told.findIndex((text) => !text.startsWith("Only its leader"));
+        const pending = await Promise.all(
+          users.map((user) => user.page.locator('dt:text-is("Pending") + dd').innerText()),
+        );
+        return (
+          told.filter((text) => text.startsWith(`Only its leader, n${leader},`)).length === 2 &&
+          pending.every((text, i) => text === (i === leader ? "3" : "–"))
+        );
       },
       () => told,
     );

@@ -29,6 +29,12 @@ accounts { A { jetstream: on, users: [{ user: app, password: x }] }, $SYS { user
     await user.seesValue("off");
     assert.doesNotMatch(server.log, /Publish Violation/);
     await user.reads(user.page.locator(".side .badge"), ["viewer"]);
+    await user.visit("buckets");
+    await user.press("New bucket");
+    await user.fill("Name", "flags");
+    await user.press("Create");
+    await user.sees("flags exists already");
+    await user.confirm("Cancel");
     await user.visit("buckets", { name: "vault" });
     await user.sees(/refuses this: key viewer lacks --kv vault:r.*it\.$/);
     await user.visit("messaging");
@@ -141,5 +147,57 @@ accounts { A { jetstream: on, users: [{ user: app, password: x }] }, $SYS { user
     await user.seesColumn("Keys", ["never"], 4);
     await assert.rejects(order(second), /Permissions Violation for Publish to "orders.new"/);
     assert.deepEqual(await shownLogin(), second);
+  },
+
+  async "an edit of a key brings back no grant, and a revocation is explained"({ start, browse }) {
+    const conf = `console: on, authorization { timeout: 600 }
+accounts { A { jetstream: on, users: [{ user: app, password: x }] }, $SYS { users: [{ user: admin, password: secret }] } }`;
+    const { server, user } = await start({ conf, login: { user: "admin", pass: "secret" } });
+    const stored = async () => (await server.api("HW.S3KEY.LIST")).keys[0];
+    await user.visit("keys");
+    await user.signIn("admin", "secret");
+    await user.press("New key");
+    await user.fill("Name", "web");
+    await user.fill("Key-value buckets", "a:rw b:rw c:rw d:rw");
+    await user.fill("Expires after", "6M");
+    await user.press("Create");
+    await user.reads(user.the("dialog", "New key").getByRole("alert"), /minutes or months/);
+    await user.fill("Expires after", "");
+    await user.confirm("Create");
+    await user.seesFact("Secret", /^\w{40}$/);
+    const [access_key, secret] = await user.page.locator("dd code").allTextContents();
+
+    /** While the form is open, somebody else leaves the key only the buckets `kv`. */
+    async function edit(label, text, kv) {
+      await user.seesColumn(
+        "Keys",
+        RegExp(`^--kv ${(await stored()).kv.join("--kv ")}(?!--kv)`),
+        3,
+      );
+      await user.press("Edit web");
+      await user.fill(label, text);
+      await server.api("HW.S3KEY.UPDATE", { access_key, kv });
+    }
+    await edit("Expires after", "30d", ["a:rw", "b:rw", "c:rw"]);
+    await user.confirm("Save");
+    assert.deepEqual((await stored()).kv, ["a:rw", "b:rw", "c:rw"]);
+    assert.ok((await stored()).expires);
+    await edit("Subscribe to", "news", ["a:rw", "b:rw"]);
+    await user.confirm("Save");
+    assert.deepEqual([(await stored()).kv, (await stored()).sub], [["a:rw", "b:rw"], ["news"]]);
+    await edit("Key-value buckets", "a:rw b:rw e:r", ["a:r"]);
+    await user.press("Save");
+    await user.sees("Somebody changed kv meanwhile");
+    await user.confirm("Cancel");
+    assert.deepEqual((await stored()).kv, ["a:r"]);
+
+    const holder = await browse(server.url);
+    await holder.visit("buckets");
+    await holder.signIn(access_key, secret);
+    await user.sees(secret);
+    await user.press("Revoke web");
+    await user.confirm("Revoke");
+    await user.seesNo(secret);
+    await holder.sees("the server refuses the login web");
   },
 };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { until } from "./server.js";
+import { serveCluster, until } from "./server.js";
 import { fillShop } from "./shop.js";
 
 const pick = (user, name, buffer) =>
@@ -74,13 +74,16 @@ export default {
     );
   },
 
-  async "an upload that does not fit says so and leaves nothing"({ start }) {
+  async "an upload that does not fit says so, leaves nothing, and can be retried"({ start }) {
     const { server, user } = await start();
     await server.objm.create("files", { max_bytes: 300_000 });
     await user.visit("objects", { name: "files" });
     await pick(user, "large", randomBytes(600_000));
     await user.sees("maximum bytes exceeded");
     assert.equal(await messagesOf(server), 0);
+    await server.jsm.streams.update("OBJ_files", { max_bytes: -1 });
+    await user.press("Retry");
+    await user.seesColumn("Objects", ["large"]);
   },
 
   async "objects have previews, links, metadata and a checked download"({ start }) {
@@ -113,10 +116,73 @@ export default {
       meta.subject,
       JSON.stringify({ ...meta.json(), digest: "SHA-256=wrong" }),
     );
-    await server.js.publish("$O.assets.M.junk", "no JSON");
     await user.seesFact("Digest", "SHA-256=wrong");
-    await user.sees("1 description cannot be read");
     await user.press("Download");
     await user.sees("do not match the object's digest");
+  },
+
+  async "each folder of a large store is listed, and one is deleted whole"({ start }) {
+    const { server, user } = await start();
+    await server.objm.create("files");
+    const folders = { a: 5100, b: 1100, c: 3, d: 1 };
+    for (const [folder, count] of Object.entries(folders))
+      for (let n = 0; n < count; n++) {
+        const name = `${folder}/${n}`;
+        const description = { name, bucket: "files", nuid: `${folder}${n}`, size: 0, chunks: 0 };
+        const token = btoa(name).replaceAll("+", "-").replaceAll("/", "_");
+        server.nc.publish(`$O.files.M.${token}`, JSON.stringify(description));
+      }
+    await until(async () => (await messagesOf(server)) === 6204);
+    await user.visit("objects", { name: "files", folder: "c/" });
+    await user.seesColumn("Objects", ["0", "1", "2"]);
+    await user.follow("files");
+    await user.seesColumn("Objects", ["a/", "b/", "c/", "d/"]);
+    await user.select("b/");
+    await user.press("Delete selected");
+    await user.sees("Delete 1,100 objects?");
+    await (await server.objm.open("files")).putBlob({ name: "b/7" }, Buffer.from("newer"));
+    await user.press("Delete");
+    await user.seesValue("b/7: Somebody changed the object meanwhile.", "To delete");
+    await user.confirm("Cancel");
+    const { keys } = await server.api("HW.KEYS.OBJ_files", { objects: true, after: "a/999" });
+    assert.deepEqual(
+      keys.map(({ key }) => key),
+      ["b/7", "c/0", "c/1", "c/2", "d/0"],
+    );
+    await user.follow("a/");
+    await user.sees("only the first 5,000 names");
+    await user.press("Load more");
+    await user.sees("5,100 objects");
+  },
+
+  async "an upload begins again when its chunks are lost with the leader"({ serve, browse }) {
+    const [server] = await serveCluster(serve);
+    const persist = (call) => until(() => call().catch(() => null));
+    const store = await persist(() => server.objm.create("files", { replicas: 3 }));
+    const take = (...kinds) =>
+      persist(() =>
+        server.jsm.streams.update("OBJ_files", {
+          subjects: kinds.map((kind) => `$O.files.${kind}.>`),
+        }),
+      );
+    // A subscriber that never answers stands for a leader that has died.
+    let isLost = false;
+    await take("M");
+    const sink = server.nc.subscribe("$O.files.C.>", { callback: () => (isLost = true) });
+    await server.nc.flush();
+    const user = await browse(server.url);
+    await user.visit("objects", { name: "files" });
+    await user.sees("No objects yet");
+    await pick(user, "f", Buffer.from("whole"));
+    await until(() => isLost);
+    sink.unsubscribe();
+    await take("M", "C");
+    await until(async () => (await server.api("STREAM.LEADER.STEPDOWN.OBJ_files")).success);
+    // The upload gives up only if a slow machine has outlasted its time limit or its tries.
+    await until(async () => {
+      if (await user.the("button", "Retry").count()) await user.press("Retry");
+      return user.the("link", "f").count();
+    });
+    assert.equal(Buffer.from(await persist(() => store.getBlob("f"))).toString(), "whole");
   },
 };

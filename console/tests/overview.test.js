@@ -16,7 +16,10 @@ export default {
     await user.reads(user.the("region", "Bytes a second"), /peak [1-9]/);
     await user.reads(user.the("region", "Connections"), /Connections2 open/);
     await user.reads(user.the("region", "Memory"), /MiB resident/);
-    await user.reads(user.the("region", "Disk"), /iB usedLive data.*BFree[\d.,]+ [MGTP]iB/);
+    await user.reads(
+      user.the("region", "Disk"),
+      /% of .*Live data.*BRoom for data[\d.,]+ [MGTP]iB/,
+    );
   },
 
   async "the traffic, connections and addresses of the S3 port are shown"({ start }) {
@@ -109,5 +112,26 @@ export default {
     await user.sees("offline");
     await until(() => follower.kvm.create("missed").catch(() => null));
     await user.reads(cells, new RegExp(`n${servers.indexOf(other)}\\|follower\\|offline\\|[1-9]`));
+  },
+
+  async "the finding about a full bucket leads to its form"({ start }) {
+    const { server, user } = await start();
+    const kv = await server.kvm.create("b", { max_bytes: 1000 });
+    await kv.put("k", Buffer.alloc(900));
+    await user.visit("overview");
+    await user.sees("Or use Configure");
+    await user.follow("b");
+    await user.press("Configure");
+    await user.sees("Read as 1,000 bytes.");
+  },
+
+  async "the disk is as full as holdwater status says"({ start }) {
+    const { server, user } = await start();
+    await user.visit("overview");
+    await until(async () => {
+      const { use } = await (await fetch(`${server.url}/clusterz`)).json();
+      const shown = await user.the("meter", "Used of the volume").getAttribute("aria-valuenow");
+      return Number(shown) === Math.floor((100 * use.disk_used_bytes) / use.disk_size_bytes);
+    });
   },
 };

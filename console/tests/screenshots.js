@@ -47,7 +47,7 @@ try {
   (await billing.next()).nak();
   await billing.next();
   await user.visit("consumers", { item: "ORDERS.billing" });
-  await user.sees("message 42");
+  await user.sees("Skip message 42");
   await shoot("consumers", "light");
 } finally {
   await browser.close();

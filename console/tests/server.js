@@ -117,6 +117,13 @@ export class Server {
     return this;
   }
 
+  /** This sends a request behind `$JS.API.`, and returns its answer. */
+  async api(call, body) {
+    return (
+      await this.nc.request(`$JS.API.${call}`, JSON.stringify(body), { timeout: HANG_MS })
+    ).json();
+  }
+
   reload(conf) {
     this.conf = conf;
     this.#writeConfiguration();

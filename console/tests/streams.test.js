@@ -117,4 +117,19 @@ export default {
     await user.seesNo("Paused until");
     assert.ok(!(await server.jsm.consumers.info("ORDERS", "billing")).paused);
   },
+
+  async "a purge removes what the filtered list shows"({ start }) {
+    const { server, user } = await start();
+    await server.jsm.streams.add({ name: "S", subjects: ["ev.>", "other"] });
+    for (const subject of ["ev.a", "other", "ev.b.c"]) await server.js.publish(subject);
+    await user.visit("streams", { name: "S", filter: "ev." });
+    await user.seesColumn("Messages", ["3", "1"]);
+    await user.press("Purge");
+    await user.confirm("Purge");
+    await user.sees("No message matches");
+    await user.press("Purge");
+    await user.press("Purge");
+    await user.sees("nothing was purged");
+    assert.equal((await server.jsm.streams.info("S")).state.messages, 1);
+  },
 };

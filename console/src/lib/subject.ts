@@ -10,6 +10,10 @@ export function isPattern(subject: string): boolean {
   );
 }
 
+export function whyNoPattern(text: string): string {
+  return `"${text}" is no valid subject or pattern. Dots separate its parts, which may not be empty or have blanks. * stands for one part, and > for all parts up to the end.`;
+}
+
 export function isLiteral(subject: string): boolean {
   return isPattern(subject) && !hasWildcard(subject);
 }

@@ -19,7 +19,10 @@ export const TIMEOUT_MS = 30_000;
 const UNAVAILABLE = 10008;
 const ACCOUNT_WITHOUT_JETSTREAM = 10039;
 const KEY_LACKS_GRANT = 19120;
+export const NO_CONSUMER = 10014;
+export const NO_STREAM = 10059;
 export const NO_MESSAGE = 10037;
+export const INVALID_JSON = 10025;
 export const WRONG_LAST_SEQUENCE = 10071;
 
 export type Header = [name: string, value: string];
@@ -45,6 +48,14 @@ export function hasCode(error: unknown, code: number): boolean {
   return error instanceof ApiError && error.code === code;
 }
 
+function whyNobodyAnswers(subject: string): string {
+  if (subject.startsWith("$JS.API."))
+    return `Nothing answers at ${subject}. Is JetStream on for this account?`;
+  return subject.startsWith("$JS.ACK.")
+    ? "The consumer did not take this. It is gone or offline, or your key may only read its stream."
+    : `Nothing was stored, as the bucket or stream for ${subject} was deleted or is offline.`;
+}
+
 export function explain(error: unknown, subject: string): unknown {
   const cause = error instanceof RequestError ? error.cause : error;
   if (cause instanceof PermissionViolationError) {
@@ -55,7 +66,7 @@ export function explain(error: unknown, subject: string): unknown {
     return new LastingError(`Your login may not ${verb} to ${cause.subject}.`);
   }
   if (error instanceof RequestError && error.isNoResponders())
-    return new Error(`Nothing answers at ${subject}. Is JetStream on for this account?`);
+    return new Error(whyNobodyAnswers(subject));
   if (error instanceof TimeoutError || error instanceof RequestError)
     return new Error("No answer came from the server. A write may or may not have been stored.");
   return error;
@@ -97,18 +108,27 @@ async function askForMissingGrant(
   throw error;
 }
 
-async function request(subject: string, payload: Payload, list: Header[]): Promise<Msg> {
+function ask(subject: string, payload: Payload, list: Header[]): Promise<Msg> {
   check(subject, payload);
-  const reply = await connection()
+  return connection()
     .request(subject, payload, { timeout: TIMEOUT_MS, ...headersOption(list) })
     .catch((error: unknown) => askForMissingGrant(error, subject, payload, list))
     .catch((error: unknown) => Promise.reject(explain(error, subject)));
+}
+
+function throwIfRefused(reply: Msg): void {
+  if (!reply.data.length) return;
+  const { error } = reply.json<{ error?: { err_code: number; description: string } }>();
+  if (error?.err_code === KEY_LACKS_GRANT)
+    throw new LastingError(`The server refuses this: ${error.description}.`);
+  if (error) throw new ApiError(error.err_code, error.description);
+}
+
+async function request(subject: string, payload: Payload, list: Header[]): Promise<Msg> {
+  const reply = await ask(subject, payload, list);
   if (!reply.string().startsWith("{"))
     throw new Error(`A subscriber of ${subject} answered before JetStream did.`);
-  const answer = reply.json<{ error?: { err_code: number; description: string } }>();
-  if (answer.error?.err_code === KEY_LACKS_GRANT)
-    throw new LastingError(`The server refuses this: ${answer.error.description}.`);
-  if (answer.error) throw new ApiError(answer.error.err_code, answer.error.description);
+  throwIfRefused(reply);
   return reply;
 }
 
@@ -121,8 +141,30 @@ export async function api<T>(call: string, body?: object): Promise<T> {
   return JSON.parse(await apiText(call, JSON.stringify(body)));
 }
 
+/**
+ * The server also reports success if the same thing exists, so this first sends the request `info`,
+ * which must fail with the code `absent`. The result is what the user is told.
+ */
+export async function createNew(
+  name: string,
+  info: string,
+  absent: number,
+  create: () => Promise<unknown>,
+): Promise<string> {
+  const failure = await api(info).then(
+    () => new Error(`${name} exists already. Nothing was changed.`),
+    (error: unknown) => error,
+  );
+  const mayNotAsk = failure instanceof LastingError;
+  if (!mayNotAsk && !hasCode(failure, absent)) throw failure;
+  await create();
+  return mayNotAsk
+    ? `${name} exists. Your login may not ask whether it is new.`
+    : `Created ${name}.`;
+}
+
 /** All pages of a list. `missing` names those of which no server has told. */
-export async function apiList<T>(call: string, field: "streams" | "consumers") {
+export async function apiList<T>(call: string, field: "streams" | "consumers", more?: object) {
   type Page = Record<typeof field, T[] | null> & {
     total: number;
     limit: number;
@@ -130,7 +172,7 @@ export async function apiList<T>(call: string, field: "streams" | "consumers") {
   };
   const all = { items: [] as T[], missing: [] as string[] };
   for (let offset = 0; ;) {
-    const page = await api<Page>(call, { offset });
+    const page = await api<Page>(call, { offset, ...more });
     const [items, missing] = [page[field] ?? [], page.missing ?? []];
     all.items.push(...items);
     all.missing.push(...missing);
@@ -146,6 +188,11 @@ export async function publish(
   list: Header[] = [],
 ): Promise<PubAck> {
   return (await request(subject, payload, list)).json();
+}
+
+/** The reply to an acknowledgement is empty, and comes when that is stored. */
+export async function acknowledge(subject: string, kind: string): Promise<void> {
+  await ask(subject, kind, []).then(throwIfRefused);
 }
 
 /** Publishes without asking for an acknowledgement. */

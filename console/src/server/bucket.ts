@@ -1,6 +1,6 @@
 // A key-value bucket: a stream with a subject for each key.
 import { hasCode, type Header, publish, WRONG_LAST_SEQUENCE } from "./api";
-import { getMessage, type Message, newestOf } from "./messages";
+import { getMessage, type Message, newestOf, oldestOf } from "./messages";
 import { auditedSince, type Stream } from "./streams";
 
 export const HISTORY_MAX = 64;
@@ -11,19 +11,25 @@ export interface Bucket {
   prefix: string;
   isWritable: boolean;
   allowsKeyTtl: boolean;
+  /** Its keys end by a time to live, if one is set. Leases end in any bucket. */
+  mayExpire: boolean;
   auditedSince?: number;
+  /** This is the server's time when it told of the bucket. */
+  now: string;
   /** Changes with the bucket's contents. */
   version: string;
 }
 
 /** A mirror has the subjects of its origin, unless it transforms them. */
-export function bucketOf({ config, state }: Stream): Bucket {
+export function bucketOf({ config, state, ts }: Stream): Bucket {
   const { name } = config.mirror && !config.mirror.subject_transforms ? config.mirror : config;
   return {
     stream: config.name,
     prefix: `$KV.${name.slice("KV_".length)}.`,
     isWritable: !config.mirror && !config.sealed,
     allowsKeyTtl: !!config.allow_msg_ttl,
+    mayExpire: config.max_age > 0 || !!config.allow_msg_ttl,
+    now: ts!,
     auditedSince: auditedSince(config),
     version: `${state.last_seq} ${state.messages}`,
   };
@@ -44,6 +50,16 @@ export function latest(bucket: Bucket, key: string): Promise<Message | null> {
 export async function historyUpTo({ stream }: Bucket, newest: Message): Promise<Message[]> {
   const range = { stream, filter: newest.subject, first: 1, last: newest.seq - 1 };
   return [newest, ...(await newestOf(range, HISTORY_MAX - 1))];
+}
+
+/** A lower limit or a time to live removes revisions, although the newest stays. */
+export async function isStillWhole({ stream }: Bucket, history: Message[]): Promise<boolean> {
+  const oldest = history.at(-1);
+  if (!oldest || history.length === 1) return true;
+  if (history.slice(1).some(({ headers }) => headers.some(([name]) => name === "Nats-TTL")))
+    return false;
+  const range = { stream, filter: oldest.subject, first: oldest.seq, last: oldest.seq };
+  return (await oldestOf(range, 1)).length > 0;
 }
 
 export type Swap = { revision: number } | { lostTo: Message | null };

@@ -62,6 +62,7 @@ export interface Diagnosis extends Record<Trouble["state"], number> {
 }
 
 export interface Finding {
+  kind: string;
   severity: "critical" | "warning" | "info";
   text: string;
   next: string;

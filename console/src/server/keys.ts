@@ -1,14 +1,10 @@
 // The subjects of a stream, page by page (HW.KEYS in docs/reference/extensions.md).
-import { hasWildcard } from "../lib/subject";
-import { api, hasCode } from "./api";
+import type { Search } from "../lib/search";
+import { api, hasCode, INVALID_JSON } from "./api";
 
-const INVALID_JSON = 10025;
 const POINT_NOT_REACHED = 19100;
 
-export interface KeyQuery {
-  prefix?: string;
-  filter?: string;
-  contains?: string;
+export interface KeyQuery extends Partial<Search> {
   after?: string;
   limit: number;
   folders?: boolean;
@@ -26,6 +22,8 @@ export interface KeyRow {
   deleted?: boolean;
   value?: string;
   expires?: string;
+  /** A lease without `ends` lasts while its holder is connected. */
+  lease?: { ends?: string };
 }
 
 export interface KeyPage {
@@ -48,7 +46,10 @@ export function listKeys(stream: string, query: KeyQuery): Promise<KeyPage> {
   );
 }
 
-/** What a user typed is a pattern when it has wildcards, and else a part of the name. */
-export function searchFor(text: string, prefix = ""): Partial<KeyQuery> {
-  return hasWildcard(text) ? { prefix, filter: prefix + text } : { prefix, contains: text };
+/** This returns the page of the first search that finds something. */
+export async function findKeys(stream: string, searches: Search[], query: KeyQuery) {
+  let page: KeyPage = { keys: [] };
+  for (const search of searches)
+    if (!page.keys.length) page = await listKeys(stream, { ...query, ...search });
+  return page;
 }

@@ -4,6 +4,9 @@ import type { Backup, Diagnosis, Verdict } from "./cluster";
 
 const TIMEOUT_MS = 15_000;
 
+/** These are the figures that `holdwater status` prints for a server. */
+export type Use = { disk_used_bytes?: number; disk_size_bytes?: number };
+
 export interface Pages {
   varz: {
     server_id: string;
@@ -46,7 +49,6 @@ export interface Pages {
     store?: {
       used_bytes: number;
       live_bytes: number;
-      free_bytes?: number;
       syncs: number;
       sync_ns: number;
     };
@@ -79,7 +81,7 @@ export interface Pages {
       subscriptions_list?: string[];
     }[];
   };
-  clusterz: Partial<Verdict> & { cluster?: Diagnosis; backup?: Backup };
+  clusterz: Partial<Verdict> & { cluster?: Diagnosis; backup?: Backup; use?: Use };
   routez: { routes?: { remote_name: string; ip: string; rtt?: string }[] };
   gatewayz: {
     outbound_gateways: Record<string, { connection: { rtt?: string } }>;

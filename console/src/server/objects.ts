@@ -7,10 +7,12 @@ import { ApiError, explain, hasCode, publish, TIMEOUT_MS, WRONG_LAST_SEQUENCE } 
 import { listKeys } from "./keys";
 import { getMessage, type Message } from "./messages";
 import { connection } from "./session";
-import { purge } from "./streams";
+import { getStream, purge } from "./streams";
 
 const CHUNK_BYTES = 128 * 1024;
 const CHUNKS_IN_FLIGHT = 8;
+const STALL_MS = 2000;
+const UPLOAD_TRIES_MAX = 3;
 const RANGE_BYTES = 1024 * 1024;
 
 interface Description {
@@ -48,6 +50,8 @@ export interface Transfer {
   onProgress: (bytes: number) => void;
 }
 
+const CHANGED = "Somebody changed the object meanwhile.";
+
 const metaSubject = (store: string, name: Iterable<number>) => `$O.${store}.M.${toBase64Url(name)}`;
 const chunkSubject = (store: string, id: string) => `$O.${store}.C.${id}`;
 
@@ -79,24 +83,6 @@ async function readDescriptions(store: string, prefix: string, after?: string) {
     parse(store, { subject: key, seq, time, data: fromBase64(value) }),
   );
   return { objects, last };
-}
-
-/** By name. Stops reading at about `limit` objects. `deleted`: the delete markers of S3. */
-export async function listObjects(store: string, limit: number, deleted = false) {
-  const objects: StoredObject[] = [];
-  let unreadable = 0;
-  let after: string | undefined;
-  do {
-    const page = await readDescriptions(store, `$O.${store}.M.`, after);
-    for (const object of page.objects) {
-      if (!object) unreadable++;
-      else if (deleted ? object.deleted && object.hw_s3?.version : !object.deleted)
-        objects.push(object);
-    }
-    after = page.last;
-  } while (after && objects.length < limit);
-  const { compare } = new Intl.Collator("en", { numeric: true });
-  return { objects: objects.sort((a, b) => compare(a.name, b.name)), unreadable, hasMore: !!after };
 }
 
 /** The JavaScript client encodes names in Latin-1, and the Java client in base64 with + and /. */
@@ -163,9 +149,7 @@ async function describe(object: Description, { subject, seq }: Place): Promise<v
       ["Nats-Expected-Last-Subject-Sequence", String(seq)],
     ]);
   } catch (error) {
-    throw hasCode(error, WRONG_LAST_SEQUENCE)
-      ? new LastingError("Somebody changed the object meanwhile.")
-      : error;
+    throw hasCode(error, WRONG_LAST_SEQUENCE) ? new LastingError(CHANGED) : error;
   }
 }
 
@@ -174,7 +158,38 @@ async function dropChunks(store: string, id = ""): Promise<void> {
   if (/^[\w-]+$/.test(id)) await purge(`OBJ_${store}`, { filter: chunkSubject(store, id) });
 }
 
-async function writeChunks(subject: string, file: File, { signal, onProgress }: Transfer) {
+/** The chunks that were on their way to the old leader may be lost, and get no answer then. */
+class LeaderChanged extends Error {}
+
+/** The result is empty while that is not known, and on a single server. */
+async function leadershipOf(store: string): Promise<string> {
+  const cluster = (await getStream(`OBJ_${store}`).catch(() => undefined))?.cluster;
+  return cluster?.leader && cluster.replicas ? `${cluster.leader} ${cluster.leader_since}` : "";
+}
+
+/** This waits for all `acks`, unless they stall or fail and the store has another leader. */
+async function awaitChunks(store: string, leadership: string, acks: Promise<unknown>[]) {
+  // After a failure, no chunk may arrive behind the cleanup.
+  const settled = Promise.allSettled(acks);
+  for (;;) {
+    const stalled = new Promise<void>((resolve) => setTimeout(resolve, STALL_MS));
+    const results = await Promise.race([settled, stalled]);
+    if (results?.every(({ status }) => status === "fulfilled")) return;
+    const now = await leadershipOf(store);
+    if (now && now !== leadership)
+      throw new LeaderChanged("The store's leader changed during the upload.");
+    if (results) await Promise.all(acks);
+  }
+}
+
+async function writeChunks(
+  store: string,
+  id: string,
+  file: File,
+  { signal, onProgress }: Transfer,
+) {
+  const subject = chunkSubject(store, id);
+  const leadership = await leadershipOf(store);
   const chunkBytes = Math.min(CHUNK_BYTES, connection().info?.max_payload ?? CHUNK_BYTES);
   const windowBytes = chunkBytes * CHUNKS_IN_FLIGHT;
   const hash = sha256.create();
@@ -184,8 +199,7 @@ async function writeChunks(subject: string, file: File, { signal, onProgress }: 
     for (let at = 0; at < bytes.length; at += chunkBytes)
       acks.push(publish(subject, bytes.subarray(at, at + chunkBytes)));
     hash.update(bytes);
-    await Promise.allSettled(acks); // after a failure, none may arrive behind the cleanup
-    await Promise.all(acks);
+    await awaitChunks(store, leadership, acks);
     signal.throwIfAborted();
     onProgress(offset + bytes.length);
   }
@@ -203,11 +217,12 @@ export async function writeObject(
   file: File,
   old: StoredObject | null,
   transfer: Transfer,
+  triesLeft = UPLOAD_TRIES_MAX - 1,
 ): Promise<void> {
   const id = nuid.next();
   let content;
   try {
-    content = await writeChunks(chunkSubject(store, id), file, transfer);
+    content = await writeChunks(store, id, file, transfer);
     const headers = file.type ? { "Content-Type": [file.type] } : undefined;
     await describe(
       {
@@ -224,6 +239,8 @@ export async function writeObject(
     // A description that got no answer may be stored, and needs its chunks then.
     const isRefused = error instanceof ApiError || error instanceof LastingError;
     if (!content || isRefused) await dropChunks(store, id).catch(() => {});
+    if (error instanceof LeaderChanged && triesLeft && !transfer.signal.aborted)
+      return writeObject(store, file, old, transfer, triesLeft - 1);
     throw error;
   }
   if (old) await dropChunks(store, old.nuid);
@@ -232,6 +249,18 @@ export async function writeObject(
 export async function deleteObject({ subject, seq, ...object }: StoredObject): Promise<void> {
   await describe({ ...object, deleted: true, size: 0, chunks: 0, digest: "" }, { subject, seq });
   await dropChunks(object.bucket, object.nuid);
+}
+
+/** This deletes the object only if its description is still the listed message `seq`. */
+export async function deleteListed(store: string, name: string, seq: number): Promise<void> {
+  const message = await getMessage(`OBJ_${store}`, { seq });
+  if (message) {
+    const object = parse(store, message);
+    if (!object) throw new Error("Its description cannot be read.");
+    return deleteObject(object);
+  }
+  const newer = await getObject(store, name);
+  if (newer && !newer.deleted) throw new Error(CHANGED);
 }
 
 /** Newest first. Their subjects are in docs/internals/format.md. */

@@ -2,12 +2,13 @@
 import { Cell } from "../lib/cell";
 import { rest } from "../lib/load";
 import { type Backup, diagnosis, roundTrips, verdict } from "./cluster";
-import { page, type Pages } from "./monitoring";
+import { page, type Pages, type Use } from "./monitoring";
 
 const SAMPLES_MAX = 300;
 const DEGRADED_STREAMS_MAX = 200;
 
-export type Sample = Pick<Pages, "varz"> & Pages["diskz"] & { ms: number; backup?: Backup };
+export type Sample = Pick<Pages, "varz"> &
+  Pages["diskz"] & { ms: number; backup?: Backup; use?: Use };
 
 /** Oldest first, all of one run of the server: a restart resets its counters. */
 export const samples = new Cell<Sample[]>([]);
@@ -32,14 +33,16 @@ export async function keepSampling(): Promise<never> {
         diagnosis.value && page("routez"),
         diagnosis.value?.clusters && page("gatewayz"),
       ]);
-      const { status, findings, cluster, backup } = clusterz;
+      const { status, findings, cluster, backup, use } = clusterz;
       if (!status || !findings) throw new Error("/clusterz has answered with an error.");
       verdict.set({ status, findings });
       for (const { remote_name, ip } of routez?.routes ?? []) addresses.set(remote_name, ip);
       if (gatewayz) noteGateways(gatewayz);
       diagnosis.set(cluster);
       const kept = samples.value.filter((old) => old.varz.server_id === varz.server_id);
-      samples.set([...kept, { varz, store, backup, ms: Date.parse(varz.now) }].slice(-SAMPLES_MAX));
+      samples.set(
+        [...kept, { varz, store, backup, use, ms: Date.parse(varz.now) }].slice(-SAMPLES_MAX),
+      );
       isReachable.set(true);
     } catch {
       verdict.set(undefined);

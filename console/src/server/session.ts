@@ -30,7 +30,8 @@ export interface Login {
 export type Session =
   | { state: "starting" }
   | { state: "read-only"; reason: string; failedUrl?: string }
-  | { state: "signed-out"; url: string }
+  /** `refused` names the login that the server has stopped accepting. */
+  | { state: "signed-out"; url: string; refused?: string }
   /** It stays open while it reconnects, so that views and drafts stay. */
   | { state: "open"; url: string; connection?: NatsConnection; login?: Login };
 
@@ -140,7 +141,8 @@ async function connect({
   try {
     await signIn(url, login);
   } catch (error) {
-    if (error instanceof AuthorizationError) become({ state: "signed-out", url });
+    if (error instanceof AuthorizationError)
+      become({ state: "signed-out", url, refused: login?.keyName ?? login?.name });
     else if (now.state !== "open") become(afterFailure(url, refusal, error));
   }
 }

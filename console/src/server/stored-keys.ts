@@ -1,6 +1,7 @@
 // The keys that the cluster stores: logins with rights by bucket, stream and subject.
 import { nkeys } from "@nats-io/nats-core";
 import { fromBase64, lossyText } from "../lib/bytes";
+import { type Members, mergeEdit } from "../lib/json";
 import { LastingError } from "../lib/load";
 import { api, hasCode } from "./api";
 
@@ -20,6 +21,8 @@ export interface StoredKey extends Partial<Omit<Grants, "bucket">> {
   login?: boolean;
   expires?: string;
   expired: boolean;
+  /** An update that names it fails if the grants have changed. Release 0.5 has none. */
+  grants_digest?: string;
 }
 
 /** What the server answers to a change. */
@@ -81,10 +84,30 @@ export function createKey(name: string, account: string, grants: Grants, ttl: nu
   return askForSecret("CREATE", { name, account, ...requestFor(grants), ttl });
 }
 
-/** Replaces all grants. With a `ttl` of 0 the key keeps its expiry. */
-export function updateKey({ access_key }: StoredKey, grants: Grants, ttl: number | "never") {
+const byKind = <T>(of: (kind: GrantKind) => T) =>
+  Object.fromEntries(GRANT_KINDS.map((kind) => [kind, of(kind)])) as Record<GrantKind, T>;
+
+const membersOf = (key: StoredKey): Members => byKind((kind) => grantsOf(key, kind).join(" "));
+
+/** The user has made `grants` of those of `before`. This applies that to the key as it is now. */
+async function mergeGrants(before: StoredKey, grants: Grants) {
+  const typed = byKind((kind) => grants[kind].join(" "));
+  if (JSON.stringify(typed) === JSON.stringify(membersOf(before))) return undefined;
+  const now = (await listKeys()).keys.find((key) => key.access_key === before.access_key);
+  if (!now) throw new Error("Somebody revoked this key meanwhile.");
+  const merged = mergeEdit(membersOf(before), typed, membersOf(now));
+  const lists = byKind((kind) =>
+    merged[kind] === typed[kind] ? grants[kind] : grantsOf(now, kind),
+  );
+  return { ...requestFor(lists), grants_digest: now.grants_digest };
+}
+
+/** With a `ttl` of 0 the key keeps its expiry. The result is null if there is nothing to change. */
+export async function updateKey(key: StoredKey, grants: Grants, ttl: number | "never") {
   const life = ttl === "never" ? { never_expires: true } : { ttl };
-  return api<Outcome>("HW.S3KEY.UPDATE", { access_key, ...requestFor(grants), ...life });
+  const rights = await mergeGrants(key, grants);
+  if (!rights && !ttl) return null;
+  return api<Outcome>("HW.S3KEY.UPDATE", { access_key: key.access_key, ...rights, ...life });
 }
 
 export function rotateKey({ access_key }: StoredKey, keep: number) {

@@ -1,8 +1,8 @@
 // Streams and consumers: by the API with the user's rights, or from monitoring without a login.
 import type { ConsumerInfo, StreamInfo } from "@nats-io/jetstream";
 import { type Members, membersOf, mergeEdit, objectText } from "../lib/json";
-import { api, apiList, apiText } from "./api";
-import { diagnosis, isDown, type Trouble } from "./cluster";
+import { api, ApiError, apiList, apiText, hasCode, INVALID_JSON, NO_STREAM } from "./api";
+import { diagnosis, isDown, type Trouble, troubleOf } from "./cluster";
 import { page } from "./monitoring";
 import { samples } from "./samples";
 import { session } from "./session";
@@ -11,7 +11,18 @@ const LISTS_AT_ONCE = 16;
 
 /** Only monitoring, which sees all accounts, names the account. */
 export type Stream = StreamInfo & { account?: string };
-export type Consumer = ConsumerInfo & { account?: string };
+export type Consumer = ConsumerInfo & { account?: string; hw_progress?: Progress };
+
+/** This is the leader's judgement of a durable consumer, which `holdwater status` shares. */
+export interface Progress {
+  state: string;
+  stuck: boolean;
+  since?: string;
+  text: string;
+  next?: string;
+  blocked?: boolean;
+  message?: { seq: number; delivered?: string; ack_subject?: string };
+}
 
 /** Without info if no server has told of it. */
 export type Listed = { name: string; account?: string; info?: Stream };
@@ -106,31 +117,57 @@ export function purge(
   return api(`STREAM.PURGE.${name}`, what);
 }
 
-/** Of one stream, or of all. */
-export async function listConsumers(only?: string): Promise<Consumer[]> {
-  if (!isOpen())
-    return (await monitored("&consumers=1"))
+/** Release 0.5 refuses the field `hw_progress`. */
+function consumersOf(stream: string) {
+  const list = (more?: object) => apiList<Consumer>(`CONSUMER.LIST.${stream}`, "consumers", more);
+  return list({ hw_progress: true }).catch((error: unknown) =>
+    hasCode(error, INVALID_JSON) ? list() : Promise.reject(error),
+  );
+}
+
+/** This lists one stream's consumers, or all. `unknown` names the streams that cannot tell theirs. */
+export async function listConsumers(only?: string) {
+  const all = { consumers: [] as Consumer[], unknown: [] as string[] };
+  const streams = only ? [] : await listStreams();
+  const isUp = ({ name, info, account }: Listed) => info && !isDown(troubleOf(name, info, account));
+  all.unknown = streams.filter((stream) => !isUp(stream)).map(({ name }) => name);
+  if (!isOpen()) {
+    all.consumers = (await monitored("&consumers=1&hw-progress=1"))
       .filter(({ config }) => !only || config.name === only)
       .flatMap(({ account, consumer_detail = [] }) =>
         consumer_detail.map((info) => ({ ...info, account })),
       );
+    return all;
+  }
+  async function ask(name: string) {
+    try {
+      const { items, missing } = await consumersOf(name);
+      if (missing.length) all.unknown.push(name);
+      return items;
+    } catch (error) {
+      if (only || !(error instanceof ApiError)) throw error;
+      if (error.code !== NO_STREAM) all.unknown.push(name);
+      return [];
+    }
+  }
   const names = only
     ? [only]
-    : (await listStreams())
-        .filter(({ info }) => info?.state.consumer_count)
+    : streams
+        .filter((stream) => isUp(stream) && stream.info?.state.consumer_count)
         .map(({ name }) => name);
-  const lists: Consumer[][] = [];
-  while (names.length) {
-    const some = names.splice(0, LISTS_AT_ONCE);
-    lists.push(
-      ...(await Promise.all(
-        some.map(
-          async (name) => (await apiList<Consumer>(`CONSUMER.LIST.${name}`, "consumers")).items,
-        ),
-      )),
+  while (names.length)
+    all.consumers = all.consumers.concat(
+      ...(await Promise.all(names.splice(0, LISTS_AT_ONCE).map(ask))),
     );
-  }
-  return lists.flat();
+  return all;
+}
+
+/** Monitoring has the info of this server's replica, and only the leader counts what is pending. */
+export function isFromLeader({ cluster }: Consumer): boolean {
+  if (!cluster) return true;
+  return (
+    !!cluster.leader && (isOpen() || cluster.leader === samples.value.at(-1)?.varz.server_name)
+  );
 }
 
 /** Without a time, the consumer resumes. */

@@ -1,6 +1,7 @@
 // Follows the changes of a bucket with an ephemeral push consumer.
 import { createInbox, type Msg } from "@nats-io/nats-core";
 import { LastingError, rest } from "../lib/load";
+import { isPattern, whyNoPattern } from "../lib/subject";
 import { api, explain } from "./api";
 import { headersOf, type Message } from "./messages";
 import { connection, inboxPrefix } from "./session";
@@ -42,6 +43,7 @@ async function consume({
   onMessage,
   onError,
 }: Watch): Promise<void> {
+  if (!isPattern(filter)) throw new LastingError(whyNoPattern(filter));
   const inbox = createInbox(inboxPrefix());
   const subscription = connection().subscribe(inbox);
   const end = () => subscription.unsubscribe();

@@ -3,10 +3,20 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { count, errorText, plural } from "../lib/format";
 import { Dialog, type Fields } from "./dialog";
 import { Field } from "./inputs";
+import { Failure } from "./states";
 
-export interface Target {
-  name: string;
-  remove: () => Promise<unknown>;
+const DELETES_AT_ONCE = 32;
+const NAMES_SHOWN_MAX = 1000;
+
+type Single = { name: string; remove: () => Promise<unknown> };
+/** A folder has `expand`, which asks the server for all that is in it. */
+export type Target = Single | { name: string; expand: () => Promise<Target[]> };
+
+async function singlesOf(targets: Target[]): Promise<Single[]> {
+  const lists: Single[][] = [];
+  for (const target of targets)
+    lists.push("expand" in target ? await singlesOf(await target.expand()) : [target]);
+  return lists.flat();
 }
 
 export interface Question {
@@ -25,50 +35,70 @@ export function DeleteDialog({
   targets,
   onDone,
 }: Props) {
-  const [left, setLeft] = useState<(Target & { error?: string })[]>(targets);
+  // The folders are read once, so that nothing is deleted which the dialog has not counted.
+  const [left, setLeft] = useState<(Single & { error?: string })[]>();
+  const [listError, setListError] = useState<unknown>();
   const [deleted, setDeleted] = useState(0);
   const isCancelled = useRef(false);
-  useLayoutEffect(() => () => void (isCancelled.current = true), []);
+  useLayoutEffect(() => {
+    singlesOf(targets).then(setLeft, setListError);
+    return () => void (isCancelled.current = true);
+  }, []);
 
   async function submit({ typed }: Fields) {
     if (needsTyping && typed !== "delete") throw new Error("Type delete to confirm.");
-    const failed = [];
-    for (const target of left) {
-      if (isCancelled.current) return "Stopped deleting.";
-      try {
-        await target.remove();
-        setDeleted((n) => n + 1);
-      } catch (error) {
-        failed.push({ ...target, error: errorText(error) });
+    if (!left) return null;
+    const failed: typeof left = [];
+    const queue = left.values();
+    let done = 0;
+    async function work() {
+      for (const target of queue) {
+        if (isCancelled.current) return;
+        try {
+          await target.remove();
+          setDeleted(++done);
+        } catch (error) {
+          failed.push({ ...target, error: errorText(error) });
+        }
       }
     }
+    await Promise.all(Array.from({ length: DELETES_AT_ONCE }, work));
+    if (isCancelled.current) return `Stopped after deleting ${plural(done, noun)}.`;
     if (failed.length) {
       setLeft(failed);
+      setDeleted(0);
       throw new Error(`${plural(failed.length, noun)} could not be deleted.`);
     }
     onDone();
-    return `Deleted ${plural(targets.length, noun)}.`;
+    return `Deleted ${plural(done, noun)}.`;
   }
 
+  const names = left
+    ?.slice(0, NAMES_SHOWN_MAX)
+    .map(({ name, error }) => (error ? `${name}: ${error}` : name));
   return (
     <Dialog
-      title={`Delete ${plural(left.length, noun)}?`}
+      title={left ? `Delete ${plural(left.length, noun)}?` : `Counting the ${noun}s…`}
       action="Delete"
       isDangerous
       onSubmit={submit}
     >
       <p>{warning}</p>
       <pre role="group" aria-label="To delete">
-        {left.map(({ name, error }) => (error ? `${name}: ${error}` : name)).join("\n")}
+        {names?.join("\n")}
+        {left &&
+          left.length > NAMES_SHOWN_MAX &&
+          `\nand ${count(left.length - NAMES_SHOWN_MAX)} more`}
       </pre>
+      <Failure error={listError} />
       {needsTyping && (
         <Field label="Type delete">
           <input name="typed" autocomplete="off" />
         </Field>
       )}
-      {deleted > 0 && (
+      {left && deleted > 0 && (
         <p role="status">
-          Deleted {count(deleted)} of {count(targets.length)}.
+          Deleted {count(deleted)} of {count(left.length)}.
         </p>
       )}
     </Dialog>

@@ -3,6 +3,7 @@ import type { ComponentChildren, VNode } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { Cell, useCell } from "../lib/cell";
 import { reloadAll } from "../lib/load";
+import { route } from "../lib/route";
 import { Failure } from "./states";
 import { toast } from "./toast";
 
@@ -35,17 +36,35 @@ function ignoreDoubleClick(event: MouseEvent): void {
 export function Dialog({ title, action, isDangerous, onSubmit, children }: Props) {
   const dialog = useRef<HTMLDialogElement>(null);
   const [{ isBusy, error }, setState] = useState<{ isBusy?: boolean; error?: unknown }>({});
+  const [isAsking, setAsking] = useState(false);
+  const hasDraft = useRef(false);
+  const { view, name } = useCell(route);
+  const opened = useRef({ view, name, hash: location.hash }).current;
+  const isElsewhere = view !== opened.view || name !== opened.name;
+  const close = () => dialog.current?.close();
   useLayoutEffect(() => dialog.current?.showModal(), []);
+  // The browser's Back and Forward work behind a modal dialog.
+  useLayoutEffect(() => {
+    if (isElsewhere && !isBusy && dialog.current?.open) leave();
+  }, [isElsewhere]);
+
+  function leave(event?: Event) {
+    event?.preventDefault();
+    if (!hasDraft.current) return close();
+    setAsking(true);
+    if (isElsewhere) location.hash = opened.hash;
+  }
 
   async function submit(event: SubmitEvent) {
     event.preventDefault();
     if (isBusy) return;
     const fields = Object.fromEntries(new FormData(event.target as HTMLFormElement)) as Fields;
+    setAsking(false);
     setState({ isBusy: true });
     try {
       const done = await onSubmit(fields);
       setState({});
-      if (done !== null) dialog.current?.close();
+      if (done !== null) close();
       if (done) toast(done);
     } catch (error) {
       setState({ error });
@@ -54,12 +73,22 @@ export function Dialog({ title, action, isDangerous, onSubmit, children }: Props
   }
 
   return (
-    <dialog ref={dialog} aria-label={title} onClose={() => dialog.current && shown.set(null)}>
+    <dialog
+      ref={dialog}
+      aria-label={title}
+      onClose={() => dialog.current && shown.set(null)}
+      onCancel={(event) => event.target === dialog.current && leave(event)} // a file picker has it too
+      onKeyDown={(event) => event.key === "Escape" && leave(event)} // a second cancel cannot be stopped
+    >
       <form
         class="stack"
         spellcheck={false}
         autocapitalize="off"
         onSubmit={submit}
+        onInput={() => {
+          hasDraft.current = true;
+          setAsking(false);
+        }}
         onKeyDown={(event) =>
           event.key === "Enter" &&
           (event.ctrlKey || event.metaKey) &&
@@ -70,8 +99,14 @@ export function Dialog({ title, action, isDangerous, onSubmit, children }: Props
         {children}
         <Failure error={error} />
         <div class="row end">
-          <button type="button" onClick={() => dialog.current?.close()}>
-            Cancel
+          {isAsking && <b role="alert">Discard what you typed?</b>}
+          {isAsking && (
+            <button type="button" onClick={() => setAsking(false)}>
+              Keep editing
+            </button>
+          )}
+          <button type="button" class={isAsking ? "danger" : ""} onClick={close}>
+            {isAsking ? "Discard" : "Cancel"}
           </button>
           <button
             class={isDangerous ? "primary danger" : "primary"}

@@ -1,11 +1,11 @@
 // The checkboxes of a table, and the bar that deletes the selected rows.
 import { useState } from "preact/hooks";
-import { plural } from "../lib/format";
+import { count } from "../lib/format";
 import { DeleteDialog, type Question, type Target } from "./deletion";
 import { show } from "./dialog";
 
 export interface Deletion<T> extends Question {
-  /** Several for a folder; none for a row that cannot be selected. */
+  /** It returns none for a row that cannot be selected. */
   targetsOf: (row: T) => Target[];
   nameOf: (row: T) => string;
 }
@@ -49,7 +49,7 @@ export function useSelection<T>(
     ),
     bar: targets.length > 0 && (
       <div class="row selection">
-        <b>{plural(targets.length, question.noun)}</b>
+        <b>{count(targets.length)} selected</b>
         <button
           class="danger"
           onClick={() => show(<DeleteDialog {...question} targets={targets} onDone={clear} />)}

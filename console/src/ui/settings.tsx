@@ -3,6 +3,7 @@ import { useState } from "preact/hooks";
 import { errorText } from "../lib/format";
 import { jsonPieces, type Members, membersOf, objectText } from "../lib/json";
 import { BYTES, parseAmount, TIME, type Units, withUnit } from "../lib/units";
+import { AmountField } from "./amount";
 import { Field, Segments } from "./inputs";
 import { Failure } from "./states";
 
@@ -14,6 +15,7 @@ interface Format {
   merge?: (text: string, json?: string) => string;
   /** Makes it a menu. The first is the default. */
   options?: string[];
+  units?: Units;
 }
 
 export interface Setting {
@@ -32,6 +34,7 @@ const isPositive = (json: string) => /^[1-9]\d*$/.test(json);
 const amount = (units: Units): Format => ({
   show: (json) => (isPositive(json) ? withUnit(BigInt(json), units) : ""),
   parse: (text) => String(parseAmount(text, units)),
+  units,
 });
 
 export const DURATION = amount(TIME);
@@ -107,11 +110,21 @@ export function useSettings(settings: Setting[], initial: Members, purpose: "cre
   }
 
   function control({ field, label, format, placeholder, isFixed, isRequired }: Setting) {
+    const onChange = (text: string) => setDraft({ base, typed: { ...typed, [field]: text } });
+    if (format.units)
+      return (
+        <AmountField
+          key={field}
+          initial={shown(field)}
+          units={format.units}
+          {...{ label, placeholder, onChange }}
+        />
+      );
     const props = {
       value: shown(field),
       disabled: isFixed && purpose === "edit",
       onInput: ({ currentTarget }: { currentTarget: { value: string } }) =>
-        setDraft({ base, typed: { ...typed, [field]: currentTarget.value } }),
+        onChange(currentTarget.value),
     };
     return (
       <Field key={field} label={label}>

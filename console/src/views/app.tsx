@@ -109,6 +109,12 @@ export function App() {
             trying. {isClustered && <a href={href({ view: "cluster" })}>Open another server</a>}
           </p>
         )}
+        {now.state === "signed-out" && now.refused && (
+          <p class="notice warn" role="alert">
+            You are signed out, because the server refuses the login {now.refused}. It was revoked,
+            has expired, or has another secret.
+          </p>
+        )}
         {at.view !== "overview" && at.view !== "cluster" && <HealthBanner />}
         <View key={JSON.stringify([at.view, at.name, viewer])} at={at} />
       </main>

@@ -41,6 +41,24 @@ function Text({ of: { servers, text } }: { of: Finding }) {
   );
 }
 
+/** The server's next step names commands. A stream's limit is also in the console's form. */
+function NextStep({ of: { kind, text, next } }: { of: Finding }) {
+  const [, prefix, name] =
+    (/^stream_f(ull|illing)$/.test(kind) && / > (KV_|OBJ_)?(\S+) /.exec(text)) || [];
+  const view = prefix === "KV_" ? "buckets" : prefix ? "objects" : "streams";
+  return (
+    <>
+      <Prose text={next} />
+      {name && (
+        <>
+          {" Or use Configure on the page of "}
+          <a href={href({ view, name })}>{name}</a>.
+        </>
+      )}
+    </>
+  );
+}
+
 export function Health() {
   const now = useCell(verdict);
   const isCurrent = useCell(isReachable);
@@ -68,7 +86,7 @@ export function Health() {
               <Text of={finding} />
             </p>
             <p class="muted">
-              <Prose text={finding.next} />
+              <NextStep of={finding} />
             </p>
           </div>
         </div>
@@ -89,7 +107,7 @@ export function HealthBanner() {
       <p>
         {worst && (
           <>
-            <Text of={worst} /> <Prose text={worst.next} />{" "}
+            <Text of={worst} /> <NextStep of={worst} />{" "}
           </>
         )}
         <a href={href({ view: "overview" })}>Show all findings</a>

@@ -2,6 +2,7 @@
 import { errorText } from "../lib/format";
 import { type Members, membersOf } from "../lib/json";
 import { go, href } from "../lib/route";
+import { createNew, NO_STREAM } from "../server/api";
 import { createStream, streamConfig, updateStream } from "../server/streams";
 import { Dialog, type Fields, show } from "../ui/dialog";
 import { Field } from "../ui/inputs";
@@ -16,9 +17,12 @@ export function Create({ kind }: { kind: Kind }) {
   async function submit({ name = "" }: Fields) {
     const config = read();
     if (kind.subjects && !config.mirror) config.subjects = JSON.stringify(kind.subjects(name));
-    await createStream(kind.prefix + name, config);
+    const stream = kind.prefix + name;
+    const told = await createNew(name, `STREAM.INFO.${stream}`, NO_STREAM, () =>
+      createStream(stream, config),
+    );
     go(href({ view: kind.view, name }));
-    return `Created ${name}.`;
+    return told;
   }
   return (
     <Dialog title={`New ${kind.noun}`} action="Create" onSubmit={submit}>

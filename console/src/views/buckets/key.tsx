@@ -2,15 +2,18 @@
 import { useRef, useState } from "preact/hooks";
 import { excerpt } from "../../lib/bytes";
 import { useLoad } from "../../lib/load";
-import { type Bucket, historyUpTo, latest, removalOf } from "../../server/bucket";
+import { type Bucket, historyUpTo, isStillWhole, latest, removalOf } from "../../server/bucket";
+import { endOf, isLease, rowOf } from "../../server/expiry";
+import type { KeyRow } from "../../server/keys";
 import type { Message } from "../../server/messages";
 import { Author } from "../../ui/author";
 import { show } from "../../ui/dialog";
 import { Diff } from "../../ui/diff";
-import { Badge, Detail, Time } from "../../ui/parts";
+import { Badge, Detail, Facts, Time } from "../../ui/parts";
 import { Await, Empty } from "../../ui/states";
 import { type Column, Table } from "../../ui/table";
 import { Value } from "../../ui/value";
+import { Expiry, EXPIRY_POLL_MS } from "./expiry";
 import { DeleteKey, PutKey, RollBack } from "./write";
 
 export function revisionExcerpt(revision: Message) {
@@ -20,19 +23,26 @@ export function revisionExcerpt(revision: Message) {
 const authorColumn = (since?: number): Column<Message>[] =>
   since === undefined ? [] : [["Author", (row) => <Author of={row} since={since} />]];
 
-/** A change of another key costs one request. */
+/** A change of another key usually costs two requests. */
 function useHistory(bucket: Bucket, name: string) {
   const known = useRef<Message[]>([]);
   return useLoad(
     async () => {
       const newest = await latest(bucket, name);
-      if (newest?.seq !== known.current[0]?.seq)
+      if (newest?.seq !== known.current[0]?.seq || !(await isStillWhole(bucket, known.current)))
         known.current = newest ? await historyUpTo(bucket, newest) : [];
       return known.current;
     },
     [],
     { version: bucket.version },
   );
+}
+
+function Life({ bucket, name, seq }: { bucket: Bucket; name: string; seq: number }) {
+  const loaded = useLoad(() => rowOf(bucket, name), [seq], { everyMs: EXPIRY_POLL_MS });
+  const describe = (row: KeyRow) =>
+    endOf(row) || row.lease ? <Expiry of={row} now={bucket.now} /> : "never";
+  return <Await of={loaded}>{(row) => row && <Facts of={[["Expires", describe(row)]]} />}</Await>;
 }
 
 function Revision({ shown, history }: { shown: Message; history: Message[] }) {
@@ -99,7 +109,11 @@ export function Key({ bucket, name, asOf }: { bucket: Bucket; name: string; asOf
       );
     return (
       <>
-        <button onClick={() => show(<PutKey {...target} />)}>Edit</button>
+        <button
+          onClick={() => show(<PutKey {...target} last={history.find((row) => !removalOf(row))} />)}
+        >
+          Edit
+        </button>
         {!removalOf(current) && (
           <button class="danger" onClick={() => show(<DeleteKey {...target} />)}>
             Delete
@@ -124,6 +138,9 @@ export function Key({ bucket, name, asOf }: { bucket: Bucket; name: string; asOf
       </Await>
       {current && (
         <>
+          {shown === current && !removalOf(current) && (bucket.mayExpire || isLease(current)) && (
+            <Life bucket={bucket} name={name} seq={current.seq} />
+          )}
           <h3>History</h3>
           <Table
             label="History"

@@ -1,10 +1,10 @@
 // The keys of a bucket as a tree by their dots, one folder and one page at a time.
-import { useState } from "preact/hooks";
-import { duration } from "../../lib/format";
+import { useEffect, useState } from "preact/hooks";
 import { useLoad } from "../../lib/load";
 import { amend, hrefWith } from "../../lib/route";
+import { searchesFor } from "../../lib/search";
 import { type Bucket, bucketOf, swap } from "../../server/bucket";
-import { type KeyRow, listKeys, searchFor } from "../../server/keys";
+import { findKeys, type KeyRow } from "../../server/keys";
 import { Icon } from "../../ui/icon";
 import { Input, TimeInput } from "../../ui/inputs";
 import { Badge, Time } from "../../ui/parts";
@@ -12,24 +12,16 @@ import { Path } from "../../ui/path";
 import { Await, Empty } from "../../ui/states";
 import { type Column, PAGE_ROWS, Pager, Table, usePages } from "../../ui/table";
 import type { TabProps } from "../kind";
+import { Expiry, EXPIRY_POLL_MS, msLeft } from "./expiry";
 import { Key } from "./key";
-
-const EXPIRY_POLL_MS = 5000; // a touch changes the expiry, but not the bucket's version
 
 async function deleteKey(bucket: Bucket, key: string, revision: number): Promise<void> {
   if ("lostTo" in (await swap(bucket, key, null, revision)))
     throw new Error("Somebody changed this key first.");
 }
 
-/** `now` is the server's time: the browser's clock may be wrong. */
-function expiryColumn(now = new Date().toISOString()): Column<KeyRow> {
-  const left = (time: string) => duration(1e6 * Math.max(1000, Date.parse(time) - Date.parse(now)));
-  return [
-    "Expires",
-    ({ expires, seq }) =>
-      expires ? <time dateTime={expires}>in {left(expires)}</time> : seq && "–",
-    "number muted",
-  ];
+function expiryColumn(now: string): Column<KeyRow> {
+  return ["Expires", (row) => row.seq && <Expiry of={row} now={now} />, "number muted"];
 }
 
 export function Keys({ stream, name, at: { folder = "", filter = "", item, at } }: TabProps) {
@@ -37,32 +29,40 @@ export function Keys({ stream, name, at: { folder = "", filter = "", item, at } 
   const [deleted, setDeleted] = useState(false);
   // Times are shown in whole seconds, so a chosen second includes what was written in it.
   const asOf = at?.replace(".000Z", ".999999999Z");
-  const mayExpire = !at && (stream.config.max_age > 0 || bucket.allowsKeyTtl);
   const query = {
-    ...searchFor(filter, bucket.prefix + folder),
     folders: !filter,
     deleted,
-    expiry: mayExpire || undefined,
+    expiry: !at || undefined,
     as_of_time: asOf,
     limit: PAGE_ROWS,
   };
-  const pages = usePages<string>([query]);
-  // A search may look at every key, so it is not repeated for each change.
+  const pages = usePages<string>([query, folder, filter]);
+  // A search may look at every key, so it is repeated only when one of its results is due to end.
+  const [dueAt, setDueAt] = useState("");
   const loaded = useLoad(
-    () => listKeys(bucket.stream, { ...query, after: pages.start }),
-    [query, pages.start],
+    () =>
+      findKeys(bucket.stream, searchesFor(filter, bucket.prefix, folder), {
+        ...query,
+        after: pages.start,
+      }),
+    [query, folder, filter, pages.start],
     {
-      version: filter || at ? "" : bucket.version,
-      everyMs: mayExpire && !filter ? EXPIRY_POLL_MS : undefined,
+      version: filter || at ? dueAt : dueAt + bucket.version,
+      everyMs: filter || at ? undefined : EXPIRY_POLL_MS,
     },
   );
+  const rows = loaded.data?.keys ?? [];
+  useEffect(() => {
+    if (rows.some((row) => msLeft(row, bucket.now) <= 0)) setDueAt(bucket.now);
+  }, [bucket.now]);
+  const mayExpire = !at && (bucket.mayExpire || rows.some(({ lease }) => lease));
   const keyOf = (row: KeyRow) => row.key.slice(bucket.prefix.length);
   return (
     <>
       <div class="row tools">
         <Input
           label="Filter keys"
-          placeholder="Part of a key, or users.*.name"
+          placeholder="Part of a key, cart_12* or users.*.name"
           value={filter}
           onChange={(filter) => amend({ filter })}
         />
@@ -131,11 +131,13 @@ export function Keys({ stream, name, at: { folder = "", filter = "", item, at } 
                       mayExpire ? "number wide muted" : "number muted",
                     ],
                     ["Written", ({ time }) => time && <Time of={time} />, "wider muted"],
-                    ...(mayExpire ? [expiryColumn(stream.ts)] : []),
+                    ...(mayExpire ? [expiryColumn(bucket.now)] : []),
                   ]}
                 />
               ) : (
-                <Empty title={filter ? "No key matches" : "No keys here"} />
+                <Empty title={filter ? "No key matches" : "No keys here"}>
+                  {filter && folder && <a href={hrefWith({ folder: "" })}>Search all folders</a>}
+                </Empty>
               )
             }
           </Await>

@@ -1,6 +1,7 @@
 // The changes of a bucket as they happen.
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { amend, href } from "../../lib/route";
+import { searchesFor } from "../../lib/search";
 import { bucketOf } from "../../server/bucket";
 import type { Message } from "../../server/messages";
 import { keepWatching } from "../../server/watch";
@@ -24,16 +25,26 @@ export function Watch({ stream, name, at: { filter = "" } }: TabProps) {
 
   useEffect(() => {
     if (isPaused) return;
+    let search;
+    try {
+      [search] = searchesFor(filter, bucket.prefix);
+    } catch (error) {
+      return onError(error);
+    }
+    // A consumer filters only by whole parts, so the page compares the rest.
+    const { prefix, filter: pattern, contains = "" } = search!;
+    const [start, piece] = filter.includes("*") ? [prefix, contains] : [prefix + contains, ""];
     const abort = new AbortController();
     const timer = setInterval(() => setDrawnSeq(seen.seq), DRAW_MS);
     const onMessage = (message: Message) => {
+      const { subject } = message;
+      if (!subject.startsWith(start) || !subject.includes(piece, start.length)) return;
       if (seen.changes.unshift({ ...message, data: message.data.slice(0, KEPT_BYTES) }) > ROWS_MAX)
         seen.changes.pop();
     };
-    const pattern = (bucket.prefix + filter).replace(/\.$/, ".>");
     void keepWatching({
       stream: bucket.stream,
-      filter: pattern,
+      filter: pattern ?? start.replace(/[^.]*$/, ">"),
       position: seen,
       signal: abort.signal,
       onMessage,
@@ -51,7 +62,7 @@ export function Watch({ stream, name, at: { filter = "" } }: TabProps) {
       <header class="row">
         <Input
           label="Keys to watch"
-          placeholder="A key, or users.>"
+          placeholder="The start of a key, or users.*.name"
           value={filter}
           onChange={(filter) => amend({ filter })}
         />

@@ -1,10 +1,13 @@
 // Put, delete and roll back. Each is a compare-and-swap on the revision that the user saw.
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
+import { useLoad } from "../../lib/load";
 import { go, hrefWith } from "../../lib/route";
-import { parseAmount, TIME } from "../../lib/units";
+import { parseTime } from "../../lib/units";
 import { type Bucket, removalOf, swap } from "../../server/bucket";
+import { isLease, remainingTtl, writtenTtl } from "../../server/expiry";
 import type { Message } from "../../server/messages";
+import { AmountField, isNever } from "../../ui/amount";
 import { Dialog } from "../../ui/dialog";
 import { Diff } from "../../ui/diff";
 import { bytesOf, draftOf, Editor } from "../../ui/editor";
@@ -55,13 +58,40 @@ interface SwapProps extends Target {
   hasDraft?: boolean;
   /** Absent for a delete. */
   value?: () => Uint8Array;
-  ttl?: string;
+  /** The value comes from this revision. */
+  source?: Message;
   children: ComponentChildren;
 }
 
 /** The header takes seconds, "never" or a Go duration, which has no days. */
-function ttlHeader(text = ""): string {
-  return /^(\d*|never)$/.test(text) ? text : `${Number(parseAmount(text, TIME)) / 1e9}s`;
+function ttlHeader(text: string): string {
+  if (isNever(text)) return "never";
+  const seconds = parseTime(text) / 1e9;
+  if (text.trim() && seconds < 1) throw new Error("The time to live must be 1s or more.");
+  return seconds ? `${seconds}s` : "";
+}
+
+/** A key that exists keeps its expiry. One that is restored gets its time to live anew. */
+function useTtl({ bucket, name, current }: Target, source?: Message) {
+  const keeps = !!current && !removalOf(current) && bucket.allowsKeyTtl;
+  const [text, setText] = useState(keeps || !bucket.allowsKeyTtl ? "" : writtenTtl(source));
+  const atFirst = useLoad(async () => keeps && remainingTtl(bucket, name), []).data;
+  const field = bucket.allowsKeyTtl && (
+    <AmountField
+      label="Time to live"
+      initial={text}
+      placeholder={keeps && !isLease(current) ? "Unchanged" : "The bucket's"}
+      hint="From now, such as 30m, 7d or never."
+      mayBeNever
+      onChange={setText}
+    />
+  );
+  // If the key has ended while the dialog was open, it must not come back for ever.
+  const header = async () =>
+    keeps && !text.trim()
+      ? ((await remainingTtl(bucket, name)) ?? (atFirst || writtenTtl(current)))
+      : ttlHeader(text);
+  return { field, header };
 }
 
 function SwapDialog({
@@ -73,10 +103,12 @@ function SwapDialog({
   action,
   hasDraft,
   value,
-  ttl,
+  source,
   children,
 }: SwapProps) {
   const [race, setRace] = useState<Race>();
+  const ttl = useTtl({ bucket, name, current }, source);
+  const endsLease = isLease(race ? race.theirs : current);
 
   async function submit() {
     const yours = value?.() ?? null;
@@ -85,7 +117,7 @@ function SwapDialog({
       name,
       yours,
       (race ? race.theirs : current)?.seq ?? 0,
-      ttlHeader(ttl),
+      yours ? await ttl.header() : "",
     );
     if ("lostTo" in result) {
       setRace({ theirs: result.lostTo, yours });
@@ -100,11 +132,20 @@ function SwapDialog({
   return (
     <Dialog
       title={title}
-      action={race ? `${action} anyway` : action}
-      isDangerous={!!race || !value}
+      action={race || endsLease ? `${action} anyway` : action}
+      isDangerous={!!race || endsLease || !value}
       onSubmit={submit}
     >
+      {(endsLease || isLease(source)) && (
+        <p class="notice warn">
+          {endsLease
+            ? "A client holds this key as a lease, and will lose it."
+            : "That revision was a lease."}{" "}
+          {value && "What you write is no lease: no client can take the key while it stays."}
+        </p>
+      )}
       {race ? <LostRace {...race} isNew={!current} /> : children}
+      {value && ttl.field}
       {race && hasDraft && (
         <p>
           <button type="button" onClick={() => setRace(undefined)}>
@@ -116,14 +157,10 @@ function SwapDialog({
   );
 }
 
-export function PutKey(target: Target) {
+/** `last` is the newest revision with a value. */
+export function PutKey({ last, ...target }: Target & { last?: Message }) {
   const [name, setName] = useState(target.name);
   const [draft, setDraft] = useState(() => draftOf(target.current?.data));
-  const [ttl, setTtl] = useState(() => {
-    const { bucket, current } = target;
-    const isKept = bucket.allowsKeyTtl && current && !removalOf(current);
-    return (isKept && Object.fromEntries(current.headers)["Nats-TTL"]) || "";
-  });
   const hint = /[^-/=.\w]/.test(name)
     ? "Most clients can only read keys of letters, digits and - / _ = ."
     : "Dots make folders.";
@@ -134,7 +171,7 @@ export function PutKey(target: Target) {
       title={target.current ? `Edit ${name}` : "New key"}
       action="Save"
       hasDraft
-      ttl={ttl.trim()}
+      source={last}
       value={() => bytesOf(draft)}
     >
       {!target.current && (
@@ -143,14 +180,6 @@ export function PutKey(target: Target) {
         </Field>
       )}
       <Editor label="Value" draft={draft} onChange={setDraft} />
-      {target.bucket.allowsKeyTtl && (
-        <Field
-          label="Time to live"
-          hint="From now: 30m, 7d or never. If empty, the bucket's applies."
-        >
-          <input value={ttl} onInput={(event) => setTtl(event.currentTarget.value)} />
-        </Field>
-      )}
     </SwapDialog>
   );
 }
@@ -172,6 +201,7 @@ export function RollBack({ to, ...target }: Target & { current: Message; to: Mes
       {...target}
       title={`Roll back ${target.name}?`}
       action="Roll back"
+      source={to}
       value={() => to.data}
     >
       <p>The value of revision {to.seq} is written as a new revision:</p>

@@ -1,8 +1,15 @@
 // One consumer: its lag over time, its position, and its actions.
+import type { ComponentChildren } from "preact";
 import { count, duration, errorText } from "../../lib/format";
 import { reloadAll } from "../../lib/load";
 import { amend, href } from "../../lib/route";
-import { type Consumer, deleteConsumer, isOpen, pauseConsumer } from "../../server/streams";
+import {
+  type Consumer,
+  deleteConsumer,
+  isFromLeader,
+  isOpen,
+  pauseConsumer,
+} from "../../server/streams";
 import { Chart } from "../../ui/chart";
 import { DeleteDialog } from "../../ui/deletion";
 import { Dialog, type Fields, show } from "../../ui/dialog";
@@ -12,7 +19,6 @@ import type { Deletion } from "../../ui/selection";
 import { toast } from "../../ui/toast";
 import { configureConsumer } from "./forms";
 import { idOf, lagOver } from "./lag";
-import { lastActive } from "./obstacle";
 import { Progress } from "./progress";
 
 export const DELETION: Deletion<Consumer> = {
@@ -41,12 +47,13 @@ function Pause({ consumer }: { consumer: Consumer }) {
 const limitOf = (limit = 0) => (limit > 0 ? count(limit) : "no limit");
 
 function timeOf(position: Consumer["delivered"]) {
-  const time = lastActive(position);
+  const time = position.last_active as unknown as string | undefined; // the library's type is wrong
   return time ? <Time of={time} /> : "none known";
 }
 
 export function ConsumerDetail({ consumer }: { consumer: Consumer }) {
   const { name, stream_name, account, config, paused } = consumer;
+  const known = (value: ComponentChildren) => (isFromLeader(consumer) ? value : "–");
   const resume = () =>
     pauseConsumer(consumer)
       .then(() => `Resumed ${name}.`, errorText)
@@ -77,11 +84,13 @@ export function ConsumerDetail({ consumer }: { consumer: Consumer }) {
       }
     >
       <Progress consumer={consumer} />
-      <Chart
-        label="Lag over time"
-        series={{ "messages behind": lagOver(consumer) }}
-        format={count}
-      />
+      {isFromLeader(consumer) && (
+        <Chart
+          label="Lag over time"
+          series={{ "messages behind": lagOver(consumer) }}
+          format={count}
+        />
+      )}
       <Facts
         of={[
           [
@@ -95,14 +104,14 @@ export function ConsumerDetail({ consumer }: { consumer: Consumer }) {
           ],
           ["Filter", config.filter_subjects?.join(", ") ?? config.filter_subject],
           ["Paused until", paused && config.pause_until && <Time of={config.pause_until} />],
-          ["Pending", count(consumer.num_pending)],
-          ["Unacknowledged", count(consumer.num_ack_pending)],
-          ["Redelivered", count(consumer.num_redelivered)],
-          ["Waiting pulls", count(consumer.num_waiting)],
-          ["Delivered up to", consumer.delivered.stream_seq],
-          ["Ack floor", consumer.ack_floor.stream_seq],
-          ["Last delivery", timeOf(consumer.delivered)],
-          ["Last ack", timeOf(consumer.ack_floor)],
+          ["Pending", known(count(consumer.num_pending))],
+          ["Unacknowledged", known(count(consumer.num_ack_pending))],
+          ["Redelivered", known(count(consumer.num_redelivered))],
+          ["Waiting pulls", known(count(consumer.num_waiting))],
+          ["Delivered up to", known(consumer.delivered.stream_seq)],
+          ["Ack floor", known(consumer.ack_floor.stream_seq)],
+          ["Last delivery", known(timeOf(consumer.delivered))],
+          ["Last ack", known(timeOf(consumer.ack_floor))],
           ["Maximum unacknowledged", limitOf(config.max_ack_pending)],
           ["Maximum deliveries", limitOf(config.max_deliver)],
           ["Ack wait", config.ack_wait && duration(config.ack_wait)],

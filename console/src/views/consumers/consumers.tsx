@@ -1,31 +1,43 @@
 // The consumers of all streams, or of one.
 import { useState } from "preact/hooks";
+import { count, plural } from "../../lib/format";
 import { useLoad } from "../../lib/load";
 import { hrefWith, type Route } from "../../lib/route";
-import { type Consumer, isOpen, listConsumers } from "../../server/streams";
+import { diagnosis } from "../../server/cluster";
+import { type Consumer, isFromLeader, isOpen, listConsumers } from "../../server/streams";
 import { Sparkline } from "../../ui/chart";
 import { show } from "../../ui/dialog";
 import { Input } from "../../ui/inputs";
 import { Badge, Heading } from "../../ui/parts";
 import { Await, Empty } from "../../ui/states";
-import { numberColumn, PagedTable, textColumn } from "../../ui/table";
+import { type Column, PagedTable, textColumn } from "../../ui/table";
 import { ReadOnlyNotice } from "../access";
 import { ConsumerDetail, DELETION } from "./consumer";
 import { CreateConsumer } from "./forms";
 import { idOf, lagOver, recordLag } from "./lag";
-import { obstacleOf } from "./obstacle";
+import { labelOf, StateBadge } from "./progress";
 
-function stateOf(consumer: Consumer) {
-  const obstacle = obstacleOf(consumer);
-  return obstacle && <Badge tone="warn">{obstacle.label}</Badge>;
+const NAMES_SHOWN_MAX = 10;
+
+/** A follower's zeros would say that nothing waits. */
+function figure(title: string, of: (row: Consumer) => number, look = ""): Column<Consumer> {
+  const known = (row: Consumer) => (isFromLeader(row) ? of(row) : -1);
+  return [title, (row) => (known(row) < 0 ? "–" : count(of(row))), `number ${look}`, known];
+}
+
+async function load(stream?: string) {
+  const all = await listConsumers(stream);
+  recordLag(all.consumers);
+  return all;
 }
 
 export function ConsumerList({ at: { name: stream, item } }: { at: Route }) {
   const [filter, setFilter] = useState("");
-  const loaded = useLoad(() => listConsumers(stream).then(recordLag), [stream], { everyMs: 2000 });
-  const rows =
-    loaded.data?.filter((row) => idOf(row).toLowerCase().includes(filter.toLowerCase())) ?? [];
-  const chosen = loaded.data?.find((row) => idOf(row) === item);
+  const loaded = useLoad(() => load(stream), [stream], { everyMs: 2000 });
+  const { consumers = [], unknown = [] } = loaded.data ?? {};
+  const rows = consumers.filter((row) => idOf(row).toLowerCase().includes(filter.toLowerCase()));
+  const chosen = consumers.find((row) => idOf(row) === item);
+  const isPartial = !isOpen() && !!diagnosis.value;
   return (
     <div class="split">
       <div class="card">
@@ -37,8 +49,16 @@ export function ConsumerList({ at: { name: stream, item } }: { at: Route }) {
             </button>
           )}
         </header>
+        {unknown.length > 0 && (
+          <p class="notice warn">
+            Consumers may be missing here, because of {plural(unknown.length, "stream")} without a
+            leader or without an answer: {unknown.slice(0, NAMES_SHOWN_MAX).join(", ")}
+            {unknown.length > NAMES_SHOWN_MAX ? " and others." : "."}
+          </p>
+        )}
+        {isPartial && <p class="notice">This list covers only the streams that this server has.</p>}
         <Await of={loaded}>
-          {(all) =>
+          {() =>
             rows.length ? (
               <PagedTable<Consumer>
                 key={filter}
@@ -50,7 +70,7 @@ export function ConsumerList({ at: { name: stream, item } }: { at: Route }) {
                 isChosen={(row) => row === chosen}
                 columns={[
                   textColumn("Name", ({ name }) => name, "grow wrap"),
-                  ["State", stateOf, "", (row) => obstacleOf(row)?.label ?? ""],
+                  ["State", (row) => <StateBadge of={row} />, "", labelOf],
                   [
                     "Stream",
                     ({ stream_name, account }) => (
@@ -61,10 +81,10 @@ export function ConsumerList({ at: { name: stream, item } }: { at: Route }) {
                     "grow wide muted",
                     ({ stream_name }) => stream_name,
                   ],
-                  numberColumn("Pending", (row) => row.num_pending),
-                  numberColumn("Unacknowledged", (row) => row.num_ack_pending, "wider"),
-                  numberColumn("Redelivered", (row) => row.num_redelivered, "wider"),
-                  numberColumn("Waiting", (row) => row.num_waiting, "wider"),
+                  figure("Pending", (row) => row.num_pending),
+                  figure("Unacknowledged", (row) => row.num_ack_pending, "wider"),
+                  figure("Redelivered", (row) => row.num_redelivered, "wider"),
+                  figure("Waiting", (row) => row.num_waiting, "wider"),
                   [
                     "Lag",
                     (row) => <Sparkline label="Lag over time" lines={[lagOver(row)]} />,
@@ -73,8 +93,10 @@ export function ConsumerList({ at: { name: stream, item } }: { at: Route }) {
                   ],
                 ]}
               />
-            ) : all.length ? (
+            ) : consumers.length ? (
               <Empty title="No consumer matches" />
+            ) : unknown.length || isPartial ? (
+              <Empty title="No consumer is known" />
             ) : (
               <Empty icon="consumers" title="No consumers yet">
                 <code>nats consumer add STREAM worker --pull --defaults</code>

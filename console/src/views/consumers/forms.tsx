@@ -3,6 +3,7 @@ import { errorText } from "../../lib/format";
 import { type Members, mergeEdit } from "../../lib/json";
 import { useLoad } from "../../lib/load";
 import { go, hrefWith } from "../../lib/route";
+import { createNew, NO_CONSUMER } from "../../server/api";
 import { type Consumer, consumerConfig, listStreams, putConsumer } from "../../server/streams";
 import { Dialog, type Fields, show } from "../../ui/dialog";
 import { Field } from "../../ui/inputs";
@@ -94,9 +95,12 @@ function StreamField() {
 export function CreateConsumer({ of = "" }: { of?: string }) {
   const { form, read } = useSettings(SETTINGS, DEFAULTS, "create");
   async function submit({ name = "", stream = of }: Fields) {
-    await putConsumer(stream, name, "create", { ...read(), durable_name: JSON.stringify(name) });
+    const config = { ...read(), durable_name: JSON.stringify(name) };
+    const told = await createNew(name, `CONSUMER.INFO.${stream}.${name}`, NO_CONSUMER, () =>
+      putConsumer(stream, name, "create", config),
+    );
     go(hrefWith({ item: `${stream}.${name}` }));
-    return `Created ${name}.`;
+    return told;
   }
   return (
     <Dialog title="New consumer" action="Create" onSubmit={submit}>

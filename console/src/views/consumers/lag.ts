@@ -1,5 +1,5 @@
 // Remembers each consumer's lag for as long as the page looks at it.
-import type { Consumer } from "../../server/streams";
+import { type Consumer, isFromLeader } from "../../server/streams";
 import type { Point } from "../../ui/chart";
 
 const POINTS_MAX = 150;
@@ -14,12 +14,11 @@ export function lagOver(consumer: Consumer): Point[] {
 }
 
 /** Lag is what is not acknowledged yet, delivered or not. Forgets all other consumers. */
-export function recordLag(consumers: Consumer[]): Consumer[] {
+export function recordLag(consumers: Consumer[]): void {
   pointsById = new Map(
-    consumers.map((consumer) => {
+    consumers.filter(isFromLeader).map((consumer) => {
       const point: Point = [Date.now(), consumer.num_pending + consumer.num_ack_pending];
       return [idOf(consumer), [...lagOver(consumer), point].slice(-POINTS_MAX)];
     }),
   );
-  return consumers;
 }

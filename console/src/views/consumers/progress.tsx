@@ -1,45 +1,85 @@
-// The sentence at the top of a consumer's page.
-import { useLoad } from "../../lib/load";
+// What holds a consumer up, as its leader has judged it, and the action that skips a message.
 import { href } from "../../lib/route";
-import { type Consumer, isOpen } from "../../server/streams";
-import { Failure } from "../../ui/states";
-import { findMessage, type Obstacle, obstacleOf, seesWorkers } from "./obstacle";
+import { acknowledge } from "../../server/api";
+import { type Consumer, isFromLeader, isOpen } from "../../server/streams";
+import { Dialog, show } from "../../ui/dialog";
+import { Badge, Prose, Time } from "../../ui/parts";
 
-function MessageLink({ consumer, which }: { consumer: Consumer; which: Obstacle["message"] }) {
-  const { ack_floor, num_ack_pending, num_redelivered, stream_name } = consumer;
-  const { data: seq, error } = useLoad(() => findMessage(consumer, which), [which], {
-    version: `${ack_floor.stream_seq} ${num_ack_pending} ${num_redelivered}`,
-  });
-  if (error) return <Failure error={error} />;
-  if (seq === null && which === "given up")
-    return <p>The advisory MAX_DELIVERIES has named each of them.</p>;
-  if (!seq) return null;
-  const place = { view: "streams", name: stream_name, from: String(seq), item: String(seq) };
+/** The result is empty for a consumer that needs no attention. */
+export function labelOf({ cluster, paused, hw_progress: progress }: Consumer): string {
+  if (cluster && !cluster.leader) return "no leader";
+  if (paused) return "paused";
+  if (progress?.blocked) return "blocked";
+  const isNotable = progress?.stuck || ["failing", "gave_up"].includes(progress?.state ?? "");
+  return isNotable ? progress!.state.replace("_", " ") : "";
+}
+
+export function StateBadge({ of }: { of: Consumer }) {
+  const label = labelOf(of);
+  const isUsual = label === "blocked" && !of.hw_progress?.stuck; // a busy consumer is often at its limit
+  return label ? <Badge tone={isUsual ? "plain" : "warn"}>{label}</Badge> : null;
+}
+
+function Skip({ consumer, seq, subject }: { consumer: Consumer; seq: number; subject: string }) {
+  async function submit() {
+    await acknowledge(subject, "+TERM skipped in the console");
+    return `Skipped message ${seq}.`;
+  }
   return (
-    <p>
-      Begin with <a href={href(place)}>message {seq}</a>.
-    </p>
+    <Dialog title={`Skip message ${seq}?`} action="Skip" isDangerous onSubmit={submit}>
+      <p>
+        {consumer.name} does not deliver it again. Other consumers still get it. A work queue or a
+        stream with interest retention removes it if no other consumer needs it.
+      </p>
+    </Dialog>
   );
 }
 
-function otherwise(consumer: Consumer): string {
-  if (!seesWorkers(consumer))
-    return `Only its leader, ${consumer.cluster?.leader}, sees its workers. Sign in, or open the console of that server.`;
-  return consumer.num_pending + consumer.num_ack_pending
-    ? "Nothing is known to hold the consumer up."
-    : "The consumer has nothing left to deliver.";
+function whyUnknown(consumer: Consumer): string {
+  const { cluster } = consumer;
+  if (cluster && !cluster.leader) return "The consumer delivers nothing, as it has no leader.";
+  if (!isFromLeader(consumer))
+    return `Only its leader, ${cluster?.leader}, knows its backlog and its workers. Sign in, or open the console of that server.`;
+  return "The server does not judge this consumer's progress.";
 }
 
 export function Progress({ consumer }: { consumer: Consumer }) {
-  const obstacle = obstacleOf(consumer);
+  const progress = consumer.hw_progress;
+  const { seq, ack_subject: subject } = progress?.message ?? {};
+  const delivered = progress?.state === "unacknowledged" ? progress.message?.delivered : undefined;
+  const place = { view: "streams", name: consumer.stream_name, from: `${seq}`, item: `${seq}` };
   return (
-    <section class={obstacle ? "notice warn" : "notice"} aria-label="Progress">
-      <div>
-        <p>{obstacle?.sentence ?? otherwise(consumer)}</p>
-        {obstacle?.message && isOpen() && (
-          <MessageLink consumer={consumer} which={obstacle.message} />
-        )}
-      </div>
+    <section class={progress?.stuck ? "notice warn" : "notice"} aria-label="Progress">
+      {progress ? (
+        <div class="stack tight">
+          <p>
+            <Prose text={`${progress.text.replace(/^./, (first) => first.toUpperCase())}.`} />
+          </p>
+          {progress.since && (
+            <p>
+              {delivered ? `Message ${seq} was delivered at ` : "This has been so since "}
+              <Time of={delivered ?? progress.since} />.
+            </p>
+          )}
+          {progress.next && labelOf(consumer) && !(subject && isOpen()) && (
+            <p>
+              <Prose text={progress.next} />
+            </p>
+          )}
+          {seq && isOpen() && (
+            <p class="row">
+              <a href={href(place)}>Show message {seq}</a>
+              {subject && (
+                <button onClick={() => show(<Skip {...{ consumer, seq, subject }} />)}>
+                  Skip message {seq}
+                </button>
+              )}
+            </p>
+          )}
+        </div>
+      ) : (
+        <p>{whyUnknown(consumer)}</p>
+      )}
     </section>
   );
 }

@@ -1,5 +1,5 @@
 // The forms that create, change, rotate and revoke a stored key.
-import { parseAmount, TIME } from "../../lib/units";
+import { parseTime } from "../../lib/units";
 import {
   createKey,
   GRANT_KINDS,
@@ -12,6 +12,7 @@ import {
   type StoredKey,
   updateKey,
 } from "../../server/stored-keys";
+import { AmountField, isNever } from "../../ui/amount";
 import { Dialog, type Fields } from "../../ui/dialog";
 import { Field } from "../../ui/inputs";
 
@@ -45,7 +46,7 @@ function readGrants(fields: Fields, key?: StoredKey): Grants {
 }
 
 function readLife(text = ""): number {
-  const ttl = Number(parseAmount(text, TIME));
+  const ttl = parseTime(text);
   if (text && !ttl) throw new Error("The time must be longer than 0, or empty.");
   return ttl;
 }
@@ -64,9 +65,13 @@ function GrantFields({ of }: { of?: StoredKey }) {
             <input name={kind} defaultValue={of && grantsOf(of, kind).join(" ")} />
           </Field>
         ))}
-        <Field label="Expires after" hint={of ? "Such as 12h, 30d or never" : "Such as 12h or 30d"}>
-          <input name="expires" placeholder={of ? "Unchanged" : "Never"} />
-        </Field>
+        <AmountField
+          label="Expires after"
+          name="expires"
+          hint={of ? "Such as 12h, 30d or never" : "Such as 12h or 30d"}
+          placeholder={of ? "Unchanged" : "Never"}
+          mayBeNever={!!of}
+        />
       </div>
     </>
   );
@@ -95,14 +100,17 @@ export function Create({ onDone }: Reporting) {
 
 export function Edit({ of, onDone }: OfKey) {
   async function submit(fields: Fields) {
-    const life =
-      fields.expires?.trim().toLowerCase() === "never" ? "never" : readLife(fields.expires);
-    onDone(await updateKey(of, readGrants(fields, of), life));
+    const life = isNever(fields.expires) ? "never" : readLife(fields.expires);
+    const outcome = await updateKey(of, readGrants(fields, of), life);
+    if (!outcome) return "Nothing was changed.";
+    onDone(outcome);
     return `Saved ${of.name}.`;
   }
   return (
     <Dialog title={`Edit ${of.name}`} action="Save" onSubmit={submit}>
-      <p>These grants replace those of the key, also for its open connections.</p>
+      <p>
+        Only the fields that you change are saved. They also apply to the key's open connections.
+      </p>
       <GrantFields of={of} />
     </Dialog>
   );
@@ -111,17 +119,18 @@ export function Edit({ of, onDone }: OfKey) {
 export function Rotate({ of, onDone }: OfKey) {
   async function submit({ keep = "" }: Fields) {
     if (!keep.trim()) throw new Error("Enter a time, or 0.");
-    onDone(await rotateKey(of, Number(parseAmount(keep, TIME))));
+    onDone(await rotateKey(of, parseTime(keep)));
     return `Rotated ${of.name}.`;
   }
   return (
     <Dialog title={`Give ${of.name} a new secret?`} action="Rotate" onSubmit={submit}>
-      <Field
+      <AmountField
         label="Keep the old secret for"
         hint="Then its connections close. 0 ends all old secrets at once."
-      >
-        <input name="keep" defaultValue="1h" required />
-      </Field>
+        name="keep"
+        initial="1h"
+        required
+      />
     </Dialog>
   );
 }

@@ -1,5 +1,5 @@
 // The stored keys, and what the server has answered to the last change of one.
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import { useCell } from "../../lib/cell";
 import { useLoad } from "../../lib/load";
 import { session } from "../../server/session";
@@ -81,6 +81,11 @@ function KeyList() {
   const [outcome, setOutcome] = useState<Outcome>({});
   // A later change must not take a secret from the page before it is copied.
   const onDone = (next: Outcome) => setOutcome(({ key }) => ({ key, ...next }));
+  // A new key is missing from the list at first. One that leaves the list has been revoked.
+  const lastListed = useRef<string>();
+  const id = outcome.key?.access_key;
+  const isListed = list.data?.keys.some((key) => key.access_key === id);
+  if (isListed) lastListed.current = id;
   const warnings = new Set([...(list.data?.warnings ?? []), ...(outcome.warnings ?? [])]);
   const create = (
     <button class="primary" onClick={() => show(<Create onDone={onDone} />)}>
@@ -116,7 +121,7 @@ function KeyList() {
           until it has caught up.
         </p>
       ))}
-      {outcome.key && (
+      {outcome.key && (isListed || lastListed.current !== id) && (
         <Secret of={outcome.key} onDone={() => setOutcome({ ...outcome, key: undefined })} />
       )}
       <Await of={list}>

@@ -4,11 +4,12 @@ import { useState } from "preact/hooks";
 import { excerpt } from "../../lib/bytes";
 import { duration } from "../../lib/format";
 import type { Route } from "../../lib/route";
-import { isPattern } from "../../lib/subject";
-import { parseAmount, TIME } from "../../lib/units";
+import { isPattern, whyNoPattern } from "../../lib/subject";
+import { parseTime } from "../../lib/units";
 import { askService, send } from "../../server/api";
 import { headersOf, typedHeaders } from "../../server/messages";
 import { isOpen } from "../../server/streams";
+import { AmountField } from "../../ui/amount";
 import { Dialog, type Fields, show } from "../../ui/dialog";
 import { bytesOf, draftOf, Editor } from "../../ui/editor";
 import { Field } from "../../ui/inputs";
@@ -29,7 +30,7 @@ function Send({ action }: { action: "Publish" | "Request" }) {
     if (action === "Publish") return send(...message).then(() => `Published to ${subject}.`);
     setReply(undefined);
     const began = performance.now();
-    const msg = await askService(...message, Number(parseAmount(timeout, TIME)) / 1e6);
+    const msg = await askService(...message, parseTime(timeout) / 1e6);
     setReply({ msg, ms: performance.now() - began });
     return null;
   }
@@ -41,9 +42,7 @@ function Send({ action }: { action: "Publish" | "Request" }) {
           <input name="subject" required />
         </Field>
         {action === "Request" && (
-          <Field label="Timeout">
-            <input name="timeout" defaultValue="5s" required />
-          </Field>
+          <AmountField label="Timeout" name="timeout" initial="5s" required />
         )}
       </div>
       <Editor label="Data" draft={draft} onChange={setDraft} />
@@ -82,7 +81,7 @@ function Subscribe({ item }: { item?: string }) {
         <button class="primary">Subscribe</button>
       </form>
       {wrong ? (
-        <Failure error={`"${wrong}" is no valid subject: a part is empty, or > is not the last.`} />
+        <Failure error={whyNoPattern(wrong)} />
       ) : subjects.length ? (
         <Feed
           key={subjects}

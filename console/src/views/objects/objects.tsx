@@ -3,9 +3,11 @@ import { useState } from "preact/hooks";
 import { count, plural, size } from "../../lib/format";
 import { useLoad } from "../../lib/load";
 import { amend, hrefWith } from "../../lib/route";
-import { deleteObject, listObjects } from "../../server/objects";
+import { type Entry, listObjects } from "../../server/object-list";
+import { deleteListed } from "../../server/objects";
 import { auditedSince } from "../../server/streams";
 import { endpointOf, s3Name, s3Port } from "../../server/s3";
+import type { Target } from "../../ui/deletion";
 import { Icon } from "../../ui/icon";
 import { Input, Segments } from "../../ui/inputs";
 import { Time } from "../../ui/parts";
@@ -14,7 +16,6 @@ import { Await, Empty } from "../../ui/states";
 import { PagedTable } from "../../ui/table";
 import type { Kind, TabProps } from "../kind";
 import { DESCRIPTION, MAX_AGE, STORAGE } from "../stream-settings";
-import { entriesOf } from "./folders";
 import { NewFolderButton } from "./new-folder";
 import { ObjectDetail } from "./object";
 import { OpenUploads } from "./open-uploads";
@@ -24,15 +25,34 @@ import { DropZone, UploadButton } from "./upload";
 const OBJECTS_AT_ONCE = 5000;
 const SHOWN = ["Current", "Deleted"] as const;
 
+const { compare } = new Intl.Collator("en", { numeric: true });
+const foldersFirst = (a: Entry, b: Entry) =>
+  Number(!!a.seq) - Number(!!b.seq) || compare(a.key, b.key);
+
+function targetOf(store: string, { key, seq }: Entry): Target {
+  const expand = async () =>
+    (await listObjects(store, { prefix: key })).entries.map((entry) => targetOf(store, entry));
+  return seq ? { name: key, remove: () => deleteListed(store, key, seq) } : { name: key, expand };
+}
+
 function Objects({ stream, name: store, at: { folder = "", filter = "", item } }: TabProps) {
   const [limit, setLimit] = useState(OBJECTS_AT_ONCE);
   const [shown, setShown] = useState<(typeof SHOWN)[number]>("Current");
   const deleted = shown === "Deleted";
   const versioning = stream.config.metadata?.["_holdwater.s3.versioning"];
   const version = `${stream.state.last_seq} ${stream.state.messages}`;
-  const loaded = useLoad(() => listObjects(store, limit, deleted), [limit, deleted], { version });
-  const rows = entriesOf(loaded.data?.objects ?? [], folder, filter);
-  const total = rows.reduce((sum, { objects }) => sum + objects.length, 0);
+  const part = filter.startsWith(folder) ? filter.slice(folder.length) : filter;
+  const query = { prefix: folder, folders: !filter && !deleted, deleted };
+  // A search may look at many objects, so it is not repeated for each change.
+  const loaded = useLoad(() => listObjects(store, query, limit, part), [query, limit, part], {
+    version: filter || version,
+  });
+  // An empty object with the name of the open folder only marks that folder.
+  const rows = (loaded.data?.entries ?? [])
+    .filter(({ key, size, link }) => key !== folder || size || link)
+    .sort(foldersFirst);
+  const folders = rows.filter(({ seq }) => !seq).length;
+  const total = `${folders ? `${plural(folders, "folder")}, ` : ""}${plural(rows.length - folders, "object")}`;
   return (
     <div class="split">
       <div class="card">
@@ -42,20 +62,14 @@ function Objects({ stream, name: store, at: { folder = "", filter = "", item } }
           {versioning && (
             <Segments label="Show" options={SHOWN} value={shown} onChange={setShown} />
           )}
-          {loaded.data && <span class="muted">{plural(total, "object")}</span>}
+          {loaded.data && <span class="muted">{total}</span>}
         </header>
         <Await of={loaded}>
-          {({ objects, hasMore, unreadable }) => (
+          {({ scanned, hasMore }) => (
             <>
-              {unreadable > 0 && (
-                <p class="notice warn">{plural(unreadable, "description")} cannot be read.</p>
-              )}
               {hasMore && (
                 <div class="notice">
-                  <p>
-                    The list, its folders and its filter cover {count(objects.length)} objects so
-                    far.
-                  </p>
+                  <p>This covers only the first {count(scanned)} names in this folder.</p>
                   <button onClick={() => setLimit(4 * limit)}>Load more</button>
                 </div>
               )}
@@ -64,46 +78,40 @@ function Objects({ stream, name: store, at: { folder = "", filter = "", item } }
                   key={JSON.stringify([folder, filter])}
                   label="Objects"
                   rows={rows}
-                  id={({ name }) => name}
-                  link={({ name, type }) =>
-                    hrefWith(type === "folder" ? { folder: name } : { item: name })
-                  }
-                  isChosen={({ name }) => name === item}
+                  id={({ key }) => key}
+                  link={({ key, seq }) => hrefWith(seq ? { item: key } : { folder: key })}
+                  isChosen={({ key }) => key === item}
                   deletion={
                     !deleted &&
                     !stream.config.sealed && {
                       noun: "object",
-                      nameOf: ({ name }) => name,
-                      targetsOf: ({ objects }) =>
-                        objects.map((object) => ({
-                          name: object.name,
-                          remove: () => deleteObject(object),
-                        })),
+                      nameOf: ({ key }) => key,
+                      targetsOf: (entry) => [targetOf(store, entry)],
                     }
                   }
                   columns={[
                     [
                       "Name",
-                      ({ name, type }) => (
+                      ({ key, seq, link }) => (
                         <>
-                          <Icon name={type} />
-                          {name.slice(folder.length) || name}
+                          <Icon name={link ? "link" : seq ? "file" : "folder"} />
+                          {key.slice(folder.length) || key}
                         </>
                       ),
                       "grow wrap",
-                      ({ name }) => name,
+                      ({ key }) => key,
                     ],
                     [
                       "Size",
-                      (row) => (row.type === "link" ? "link" : size(row.size)),
+                      (row) => (row.link ? "link" : row.seq && size(row.size ?? 0)),
                       "number",
-                      (row) => row.size,
+                      (row) => row.size ?? -1,
                     ],
                     [
                       "Written",
-                      ({ mtime }) => <Time of={mtime} />,
+                      ({ time }) => time && <Time of={time} />,
                       "wider muted",
-                      ({ mtime }) => Date.parse(mtime),
+                      ({ time }) => (time ? Date.parse(time) : 0),
                     ],
                   ]}
                 />

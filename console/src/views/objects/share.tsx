@@ -2,10 +2,11 @@
 import { useState } from "preact/hooks";
 import { useLoad } from "../../lib/load";
 import { presign } from "../../lib/presign";
-import { parseAmount, TIME } from "../../lib/units";
+import { parseTime } from "../../lib/units";
 import { page } from "../../server/monitoring";
 import { canLoginSign, endpointOf, s3Name, type S3Port } from "../../server/s3";
 import { session } from "../../server/session";
+import { AmountField } from "../../ui/amount";
 import { Dialog, type Fields } from "../../ui/dialog";
 import { Field, Segments } from "../../ui/inputs";
 import { Time } from "../../ui/parts";
@@ -27,7 +28,7 @@ export function Share({ s3, store, name }: { s3: S3Port; store: string; name: st
 
   async function submit({ life = "", address = "", id = "", secret = "" }: Fields) {
     setLink(undefined);
-    const seconds = Math.floor(Number(parseAmount(life, TIME)) / 1e9);
+    const seconds = Math.floor(parseTime(life) / 1e9);
     if (seconds < 1 || seconds > SECONDS_MAX) throw new Error("A link lasts from 1s to 7d.");
     if (!/^https?:\/\/[^/?#]+\/?$/.test(address) || !URL.canParse(address))
       throw new Error("The address must be http:// or https:// and a host, without a path.");
@@ -53,9 +54,7 @@ export function Share({ s3, store, name }: { s3: S3Port; store: string; name: st
         its signer loses access.
       </p>
       {s3.unsigned_access !== "refused" && <UnsignedAccess s3={s3} />}
-      <Field label="Valid for" hint="Up to 7d">
-        <input name="life" defaultValue="1h" required />
-      </Field>
+      <AmountField label="Valid for" hint="Up to 7d" name="life" initial="1h" required />
       <Field label="S3 address" hint="As the recipient reaches it">
         <input name="address" defaultValue={endpointOf(s3)} required />
       </Field>

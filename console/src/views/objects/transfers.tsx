@@ -10,6 +10,7 @@ interface Job {
   bytes: number;
   doneBytes: number;
   abort: AbortController;
+  retry: () => void;
   error?: unknown;
 }
 
@@ -41,6 +42,10 @@ export function queueTransfer(
     bytes,
     doneBytes: 0,
     abort: new AbortController(),
+    retry() {
+      remove(job);
+      queueTransfer(verb, name, bytes, run);
+    },
   };
   jobs.set([...jobs.value, job]);
   queue = queue.then(async () => {
@@ -69,6 +74,7 @@ export function Transfers() {
       )}
       <p class="row spread muted">
         {size(job.doneBytes)} of {size(job.bytes)}
+        {!!job.error && <button onClick={job.retry}>Retry</button>}
         <button onClick={() => remove(job)}>{job.error ? "Dismiss" : "Cancel"}</button>
       </p>
     </div>

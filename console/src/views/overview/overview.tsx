@@ -25,28 +25,26 @@ const PAGES = [
   "metrics",
 ];
 
-function Disk({
-  store: { used_bytes, live_bytes, free_bytes },
-}: {
-  store: NonNullable<Sample["store"]>;
-}) {
+function Disk({ store, use = {} }: Pick<Sample, "use"> & { store: NonNullable<Sample["store"]> }) {
+  const { disk_used_bytes: used = 0, disk_size_bytes: total } = use;
+  const percent = total && Math.floor((100 * used) / total);
   return (
     <Card title="Disk">
-      <p class="figures">
-        <span>
-          <b>{size(used_bytes)}</b> <span class="muted">used</span>
-        </span>
-      </p>
-      {free_bytes !== undefined && (
-        <Meter
-          label="Used of what the store can have"
-          share={used_bytes / (used_bytes + free_bytes)}
-        />
+      {total && (
+        <>
+          <p class="figures">
+            <span>
+              <b>{percent}%</b> <span class="muted">of {size(total)}</span>
+            </span>
+          </p>
+          <Meter label="Used of the volume" share={percent! / 100} />
+        </>
       )}
       <Facts
         of={[
-          ["Live data", size(live_bytes)],
-          ["Free", free_bytes === undefined ? "unknown" : size(free_bytes)],
+          ["The store's files", size(store.used_bytes)],
+          ["Live data", size(store.live_bytes)],
+          ["Room for data", total ? size(total - used) : "unknown"],
         ]}
       />
     </Card>
@@ -82,7 +80,7 @@ export function Overview() {
         </section>
       )}
       <div class="grid">
-        <Charts samples={all}>{store && <Disk store={store} />}</Charts>
+        <Charts samples={all}>{store && <Disk store={store} use={sample.use} />}</Charts>
       </div>
       <Await of={loaded}>
         {([jsz, { routes }]) => (

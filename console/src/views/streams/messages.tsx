@@ -2,6 +2,7 @@
 import { excerpt } from "../../lib/bytes";
 import { useLoad } from "../../lib/load";
 import { amend, go, hrefWith, type Route } from "../../lib/route";
+import { patternFor } from "../../lib/search";
 import { getMessage, type Message, newestOf, oldestOf } from "../../server/messages";
 import { deleteMessage, type Stream } from "../../server/streams";
 import { DeleteDialog, type Target } from "../../ui/deletion";
@@ -23,7 +24,7 @@ async function loadPage(
 ): Promise<Message[]> {
   const range = {
     stream: config.name,
-    filter: filter.replace(/(^|\.)$/, "$1>"),
+    filter: patternFor(filter),
     first: state.first_seq,
     last: state.last_seq,
   };
@@ -158,7 +159,9 @@ export function Messages({ stream, at: route }: TabProps) {
                 <Empty
                   icon="streams"
                   title={state.messages ? "No message matches" : "The stream is empty"}
-                />
+                >
+                  {filter && "Type a whole subject, its first parts with their dot, or a pattern."}
+                </Empty>
               )
             }
           </Await>

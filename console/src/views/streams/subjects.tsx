@@ -2,7 +2,8 @@
 import { useState } from "preact/hooks";
 import { useLoad } from "../../lib/load";
 import { href } from "../../lib/route";
-import { listKeys, searchFor } from "../../server/keys";
+import { searchesFor } from "../../lib/search";
+import { findKeys } from "../../server/keys";
 import { Input } from "../../ui/inputs";
 import { Time } from "../../ui/parts";
 import { Await, Empty } from "../../ui/states";
@@ -12,8 +13,8 @@ import type { TabProps } from "../kind";
 export function Subjects({ name, stream: { state } }: TabProps) {
   const [filter, setFilter] = useState("");
   const pages = usePages<string>([filter]);
-  const query = { ...searchFor(filter), deleted: true, after: pages.start, limit: PAGE_ROWS };
-  const loaded = useLoad(() => listKeys(name, query), [query], {
+  const query = { deleted: true, after: pages.start, limit: PAGE_ROWS };
+  const loaded = useLoad(() => findKeys(name, searchesFor(filter, ""), query), [filter, query], {
     version: filter || `${state.last_seq} ${state.messages}`,
   });
   return (
