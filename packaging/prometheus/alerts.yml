@@ -26,7 +26,7 @@ groups:
       - alert: HoldwaterWarning
         expr: |
           max by (job, holdwater_cluster, kind) (
-            holdwater_findings{severity="warning", kind!="server_offline"}
+            holdwater_findings{severity="warning", kind!~"server_offline|consumer_overdue"}
             or holdwater_findings{kind=~"not_ready|single_copy"}
           ) > 0
         for: 10m
@@ -35,6 +35,25 @@ groups:
           summary: "{{ $labels.job }} has the finding {{ $labels.kind }}"
           description: holdwater status and the console name the cause and the next step.
           runbook: docs/reference/monitoring.md#findings
+
+      # The operator has given this consumer a limit, which has passed.
+      - alert: HoldwaterConsumerOverdue
+        expr: max by (job, holdwater_cluster, kind) (holdwater_findings{kind="consumer_overdue"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "A consumer of {{ $labels.job }} has been stuck for longer than its limit"
+          description: holdwater status and the console name it, with the cause and the next step.
+          runbook: docs/operations/recovery.md#a-consumer-is-stuck
+
+      - alert: HoldwaterConsumerStuck
+        expr: max by (job, holdwater_cluster, kind) (holdwater_findings{kind="consumer_stuck"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "A consumer of {{ $labels.job }} has work, and makes no progress"
+          description: holdwater status and the console name it, with the cause and the next step.
+          runbook: docs/operations/recovery.md#a-consumer-is-stuck
 
       - alert: HoldwaterNoBackups
         expr: max by (job, holdwater_cluster, kind) (holdwater_findings{kind="no_backups"}) > 0
@@ -59,6 +78,19 @@ groups:
           description: Start the server, or check its monitoring port, the token and the CA.
           runbook: docs/operations/monitoring.md#alerts
 
+      # Discovered targets go away with their pods, and leave no series that could be 0.
+      - alert: HoldwaterTargetsGone
+        expr: |
+          count by (job) (
+            last_over_time(up{holdwater_cluster!=""}[1d]) or last_over_time(holdwater_build_info[1d])
+          ) unless on (job) up
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }} had servers in the last day, and Prometheus finds none"
+          description: Check that its pods or hosts exist, and that the job still discovers them.
+          runbook: docs/operations/monitoring.md#alerts
+
       - alert: HoldwaterFindingsMissing
         expr: holdwater_build_info unless on (job, instance) holdwater_findings
         for: 1h
@@ -70,12 +102,21 @@ groups:
 
       # A finding is a state. Refused writes can come and go between two scrapes.
       - alert: HoldwaterWritesFailing
-        expr: increase(nats_jetstream_server_store_failed_writes[5m]) > 0
+        expr: increase(nats_jetstream_server_store_failed_writes[5m]) >= 100
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} refuses writes"
           description: A stream, account or disk is full or has failed. See failed_writes in /streamz.
+          runbook: docs/operations/recovery.md#full-disk
+
+      - alert: HoldwaterWritesRefused
+        expr: increase(nats_jetstream_server_store_failed_writes[5m]) > 0 < 100
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has refused a few writes"
+          description: A stream, account or disk was full for a moment. See failed_writes in /streamz.
           runbook: docs/operations/recovery.md#full-disk
 
       # Only Prometheus has the past from which to tell.

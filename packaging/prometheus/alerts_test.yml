@@ -95,6 +95,70 @@ tests:
               runbook: docs/operations/backup.md#backup-and-restore
       - { alertname: HoldwaterNoBackups, eval_time: 68m }
 
+  # A limit that has passed raises one alert, and no second one as a warning.
+  - interval: 1m
+    input_series:
+      - series: 'holdwater_findings{job="hw", holdwater_cluster="c", instance="n1", kind="consumer_overdue", severity="warning"}'
+        values: 0x4 1x16 0x9
+      - series: 'holdwater_findings{job="hw", holdwater_cluster="c", instance="n1", kind="consumer_stuck", severity="info"}'
+        values: 0x4 3x16 0x9
+    alert_rule_test:
+      - { alertname: HoldwaterConsumerOverdue, eval_time: 5m }
+      - alertname: HoldwaterConsumerOverdue
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: hw, holdwater_cluster: c, kind: consumer_overdue }
+            exp_annotations:
+              summary: A consumer of hw has been stuck for longer than its limit
+              description: holdwater status and the console name it, with the cause and the next step.
+              runbook: docs/operations/recovery.md#a-consumer-is-stuck
+      - { alertname: HoldwaterConsumerStuck, eval_time: 19m }
+      - alertname: HoldwaterConsumerStuck
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: hw, holdwater_cluster: c, kind: consumer_stuck }
+            exp_annotations:
+              summary: A consumer of hw has work, and makes no progress
+              description: holdwater status and the console name it, with the cause and the next step.
+              runbook: docs/operations/recovery.md#a-consumer-is-stuck
+      - { alertname: HoldwaterWarning, eval_time: 20m }
+      - { alertname: HoldwaterConsumerOverdue, eval_time: 23m }
+      - { alertname: HoldwaterConsumerStuck, eval_time: 23m }
+
+  # All pods of two jobs go away, and those of hw return at 10m. The job rolled only replaces a pod.
+  - interval: 1m
+    input_series:
+      - series: 'up{job="hw", instance="a", holdwater_cluster="c"}'
+        values: 0x4 stale
+      - series: 'up{job="hw", instance="b", holdwater_cluster="c"}'
+        values: _x10 1x9
+      - series: 'up{job="unlabelled", instance="a"}'
+        values: 1x4 stale _x4 1x9
+      - series: 'holdwater_build_info{job="unlabelled", instance="a"}'
+        values: 1x4 stale
+      - series: 'up{job="rolled", instance="a", holdwater_cluster="d"}'
+        values: 1x4 stale
+      - series: 'up{job="rolled", instance="b", holdwater_cluster="d"}'
+        values: _x6 1x13
+      - series: 'up{job="other", instance="db"}'
+        values: 1x4 stale
+    alert_rule_test:
+      - { alertname: HoldwaterTargetsGone, eval_time: 6m }
+      - alertname: HoldwaterTargetsGone
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: hw }
+            exp_annotations:
+              summary: hw had servers in the last day, and Prometheus finds none
+              description: Check that its pods or hosts exist, and that the job still discovers them.
+              runbook: docs/operations/monitoring.md#alerts
+          - exp_labels: { severity: critical, job: unlabelled }
+            exp_annotations:
+              summary: unlabelled had servers in the last day, and Prometheus finds none
+              description: Check that its pods or hosts exist, and that the job still discovers them.
+              runbook: docs/operations/monitoring.md#alerts
+      - { alertname: HoldwaterTargetsGone, eval_time: 11m }
+
   # A job without the label.
   - interval: 1m
     input_series:
@@ -174,8 +238,20 @@ tests:
   - interval: 1m
     input_series:
       - series: 'nats_jetstream_server_store_failed_writes{job="hw", instance="n1"}'
+        values: 7x4 900x20
+      - series: 'nats_jetstream_server_store_failed_writes{job="hw", instance="n2"}'
         values: 7x4 9x20
     alert_rule_test:
+      - { alertname: HoldwaterWritesRefused, eval_time: 5m }
+      - alertname: HoldwaterWritesRefused
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: hw, instance: n2 }
+            exp_annotations:
+              summary: n2 has refused a few writes
+              description: A stream, account or disk was full for a moment. See failed_writes in /streamz.
+              runbook: docs/operations/recovery.md#full-disk
+      - { alertname: HoldwaterWritesRefused, eval_time: 12m }
       - { alertname: HoldwaterWritesFailing, eval_time: 5m }
       - alertname: HoldwaterWritesFailing
         eval_time: 6m
