@@ -55,6 +55,7 @@ jetstream_sources += files(
   'health/health.c',
   'health/leader_advisory.c',
   'health/own_check.c',
+  'health/own_keys.c',
   'health/own_limits.c',
   'health/own_report.c',
   'health/progress_text.c',

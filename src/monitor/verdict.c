@@ -19,6 +19,7 @@ void verdict_visit(Verdict *verdict, const JetStream *js) {
 void verdict_finish(Verdict *verdict, Slice unsettled) {
     const Diagnosis *diagnosis = verdict->diagnosis;
 
+    own_check_end(&verdict->own);
     if (diagnosis)
         cluster_findings_add(&verdict->own, diagnosis);
     verdict->is_unsettled = diagnosis && (diagnosis_is_degraded(diagnosis) || unsettled.len);

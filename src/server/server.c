@@ -276,6 +276,7 @@ static void stop(Server *server) {
     if (server->store_fate != STORE_IN_USE)
         server_set_store_aside(server);
     mem_free(server->store_dir);
+    buf_done(&server->awaits_restart);
     if (server->exit_code == 0)
         LOG_INFO("Server Exiting..", "%s", "");
 }

@@ -1,5 +1,5 @@
-/* The findings about what the main worker owns: links, certificates, backups and declared buckets.
- */
+/* The findings about what the main worker owns: links, certificates, backups, declared buckets and
+ * reloads. */
 #include "backup/backup_status.h"
 #include "cluster/duplicate_name.h"
 #include "io/disk.h"
@@ -35,14 +35,31 @@ static void check_links(OwnCheck *check, const Cluster *main) {
 
     cluster_write_missing_links(main, &text);
     if (text.len)
-        own_check_add(check, FINDING_MISSING_LINK, buf_slice(&text),
-                      LIT("Repair that link. The logs of both servers have its errors."));
+        own_check_add(check, FINDING_MISSING_LINK, buf_slice(&text), LIT(MISSING_LINK_REMEDY));
     buf_clear(&text);
     duplicate_name_write_warning(main, &text);
     if (text.len)
         own_check_add(check, FINDING_DUPLICATE_NAME, buf_slice(&text),
                       LIT("Stop that server, or give it a server_name of its own."));
     buf_done(&text);
+}
+
+/* Only the log has the values, since a finding reaches other servers and more readers. */
+static void check_reload(OwnCheck *check, Slice lines) {
+    Buf names = {0};
+
+    for (Slice line; slice_cut(&lines, '\n', &line);)
+        if (line.len)
+            buf_printf(&names, "%s%.*s", names.len ? "; " : "",
+                       SLICE_ARG(slice_first(line, slice_find_slice(line, LIT(": old=")))));
+    if (names.len)
+        own_check_add(check, FINDING_RESTART_PENDING,
+                      OWN_TEXT(check, "a reload could not apply a change that takes a restart (%s)",
+                               buf_text(&names)),
+                      LIT("The server's log has the values. Restart the server; in a cluster, one "
+                          "at a time, each when `holdwater status --wait` allows it. Or take the "
+                          "change back, and reload."));
+    buf_done(&names);
 }
 
 void server_check_self(void *cookie, OwnCheck *check) {
@@ -53,6 +70,7 @@ void server_check_self(void *cookie, OwnCheck *check) {
     check->facts.logins = loginz_sums(server->options);
     check_readiness(check, server);
     check_links(check, server->main->cluster);
+    check_reload(check, buf_slice(&server->awaits_restart));
     certificates_add_findings(server->options, check);
     if (!facts->jetstream || monitor_is_recovering(facts) || !server->store)
         return;

@@ -282,6 +282,8 @@ static bool take_effect(Reload *reload, Buf *out_complaint) {
         log_lines(LOG_WARN, "Waits for a restart: config reload not supported for", &restart);
         LOG_INFO("Reloaded server configuration", "(%s)", server->options->digest);
         say_what_waits(&restart, out_complaint);
+        buf_clear(&server->awaits_restart);
+        buf_append(&server->awaits_restart, buf_slice(&restart));
     }
     buf_done(&restart);
     buf_done(&changed);

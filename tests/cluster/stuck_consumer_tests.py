@@ -95,6 +95,5 @@ def a_limit_on_a_stream_makes_warnings_of_all_its_stuck_consumers(context):
         add_queue(wire, "nightly", jobs=1, metadata={"holdwater.stuck_after": "off"})
         for at in range(20):
             add_queue(wire, f"w{at}", jobs=1)
-        until(lambda: "there are 4 more of the kind consumer_overdue" in json.dumps(server.get("/clusterz")))
-        until_shown(context, server.url, "warning", "has been stuck for")
+        until_shown(context, server.url, "warning", "4 more of the kind consumer_overdue are not listed", "has been stuck for")
         assert [name for name, seconds in stuck_seconds(server).items() if not seconds] == ["nightly"]

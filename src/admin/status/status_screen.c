@@ -320,11 +320,26 @@ static void write_help(Buf *out, const json_t *report, const char *operator_dir)
         line(out, "How to recover: docs/operations/recovery.md (in /usr/share/doc/holdwater)");
 }
 
+/* The status `warning` also stands for critical findings that stop no stream. */
+static void write_headline(Buf *out, const json_t *report) {
+    const json_t *findings = json_object_get(report, "findings");
+    const char *status = text_of(report, "status"), *asked = text_of(report, "asked");
+    size_t count = 0;
+
+    for (size_t i = 0; i < json_array_size(findings); i++)
+        count += strcmp(text_of(json_array_get(findings, i), "severity"), "critical") == 0;
+    if (count && strcmp(status, "warning") == 0)
+        line(out, "Status: warning with %zu CRITICAL finding%s, as %s sees it", count,
+             plural(count), asked);
+    else
+        line(out, "Status: %s, as %s sees it", status, asked);
+}
+
 void status_screen_write(Buf *out, const json_t *report, const char *operator_dir) {
     const bool is_restoring = strcmp(text_of(report, "status"), "restoring") == 0;
     Buf scratch = {0};
 
-    line(out, "Status: %s, as %s sees it", text_of(report, "status"), text_of(report, "asked"));
+    write_headline(out, report);
     if (json_is_true(json_object_get(report, "clustered")) && !text_of(report, "meta_leader")[0] &&
         !is_restoring)
         line(out, "%s may only be cut off: ask another server with --server before you act.",

@@ -151,13 +151,15 @@ static int worst_first(const void *a, const void *b) {
     return slice_compare(x->text, y->text);
 }
 
+/* The text that counts the rest begins with a digit, so it sorts first and a short screen has it.
+ */
 void findings_finish(Findings *findings) {
     for (FindingKind kind = 0; kind < FINDING_KINDS; kind++)
         if (findings->counts[kind] > OF_KIND_MAX)
             add_draft(
                 findings,
                 (Finding){kind, finding_class(kind),
-                          findings_format(findings, "there are %u more of the kind %s",
+                          findings_format(findings, "%u more of the kind %s are not listed",
                                           findings->counts[kind] - OF_KIND_MAX, kinds[kind].name),
                           LIT("They are named as the others go.")},
                 (Slice){0});

@@ -4,7 +4,6 @@
 #include "catalog/health/archive_watch.h"
 #include "catalog/health/health.h"
 #include "catalog/health/progress_text.h"
-#include "catalog/keys/key_cache.h"
 #include "catalog/meta/membership.h"
 #include "journal/maintenance/scrubber.h"
 #include "journal/offline.h"
@@ -14,13 +13,8 @@
 #include "stream/lifecycle/stream_offline.h"
 #include "stream/source/source.h"
 
-#define MINUTE_NS ((int64_t)60 * NS_PER_S)
 /* A restore that takes longer is shown as the outage that it is. */
-#define RESTORE_NS_MAX (10 * MINUTE_NS)
-/* The end of a key is announced in the last quarter of its life, but no earlier than this. */
-#define KEY_NOTICE_NS_MAX (MINUTE_NS * 60 * 24 * 14)
-/* A key is in use if its last use is more recent than that notice is long, or than this. */
-#define KEY_IDLE_NS_MIN (5 * MINUTE_NS)
+#define RESTORE_NS_MAX ((int64_t)10 * 60 * NS_PER_S)
 
 static OwnCheckSource *own_source;
 static void *own_cookie;
@@ -40,29 +34,6 @@ void own_check_begin(OwnCheck *check) {
 }
 
 /* ---- on each worker ---- */
-
-static void check_key(void *cookie, const StoredKey *key, int64_t used_ns, int64_t now_ns) {
-    OwnCheck *check = cookie;
-    const int64_t quarter_ns = (key->expires_ns - key->created_ns) / 4;
-    const int64_t notice_ns = quarter_ns < KEY_NOTICE_NS_MAX ? quarter_ns : KEY_NOTICE_NS_MAX;
-    const bool is_expired = stored_key_is_expired(key, now_ns);
-    Buf end = {0};
-
-    if (!key->expires_ns || now_ns < key->expires_ns - notice_ns ||
-        now_ns - used_ns > (notice_ns > KEY_IDLE_NS_MIN ? notice_ns : KEY_IDLE_NS_MIN))
-        return;
-    const char *name = findings_format_word(&check->findings, key->name);
-    time_write(&end, key->expires_ns / NS_PER_S * NS_PER_S);
-    own_check_add(check, is_expired ? FINDING_KEY_EXPIRED : FINDING_KEY_EXPIRING,
-                  OWN_TEXT(check, "key %.*s %s at %s", SLICE_ARG(key->name),
-                           is_expired ? "was in use, and expired" : "is in use, and expires",
-                           buf_text(&end)),
-                  OWN_TEXT(check,
-                           "Extend it with `holdwater key update %s --expires 90d`, or end it with "
-                           "`holdwater key revoke %s`.",
-                           name, name));
-    buf_done(&end);
-}
 
 /* why: the cause in one sentence, then the next step. */
 static void add_offline(OwnCheck *check, Slice subject, const char *why) {
@@ -137,6 +108,8 @@ static void check_streams(OwnCheck *check, const JetStream *js) {
         const Stream *stream = value;
         if (stream->is_hidden)
             continue;
+        if (stream->config->storage == STORAGE_FILE)
+            check->subjects += stream->state.num_subjects;
         check->consumers += consumers_each_stuck(stream, add_stuck_consumer, check);
         if (!stream->is_started)
             continue;
@@ -154,8 +127,8 @@ static void check_damage(OwnCheck *check, const JetStream *js) {
     journal_scrub_status(js->store, &scrub);
     if (scrub.damaged_bytes)
         own_check_add(check, FINDING_CORRUPT_DATA,
-                      OWN_TEXT(check, "the store has %llu damaged bytes on disk, by its last scrub",
-                               (unsigned long long)scrub.damaged_bytes),
+                      OWN_TEXT(check, "the store has damaged bytes on disk: %s, by its last scrub",
+                               findings_format_bytes(&check->findings, scrub.damaged_bytes)),
                       LIT("Check the disk and the server's log, then run `holdwater scrub`."));
     if (index_file_stats().failing_files)
         own_check_add(check, FINDING_CORRUPT_DATA,
@@ -210,5 +183,9 @@ void own_check_visit(OwnCheck *check, const JetStream *js) {
             LIT("The server's log names them. Check the disk, and restart the server."));
     check_offline(check, js);
     check_streams(check, js);
-    key_cache_each_used(js->keys, check_key, check);
+    own_check_keys(check, js);
+}
+
+void own_check_end(OwnCheck *check) {
+    own_check_index(check);
 }

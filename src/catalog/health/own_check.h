@@ -36,6 +36,8 @@ typedef struct OwnFacts {
     RestoreStage restore;
 } OwnFacts;
 
+#define MISSING_LINK_REMEDY "Repair that link. The logs of both servers have its errors."
+
 /* Zero it. */
 typedef struct OwnCheck {
     Slice server;
@@ -43,6 +45,7 @@ typedef struct OwnCheck {
     OwnFacts facts;
     uint64_t volume_free; /* the source sets it, with facts.use.disk_size */
     size_t consumers;     /* that it has looked at */
+    uint64_t subjects;    /* of the streams with file storage */
 } OwnCheck;
 
 /* What the layers above JetStream know. It runs on the main worker, and sets the server's name. */
@@ -55,6 +58,8 @@ bool own_check_has_source(void);
 void own_check_begin(OwnCheck *check);
 /* On each of the other workers, in any order. */
 void own_check_visit(OwnCheck *check, const JetStream *js);
+/* After the last visit, on any worker. */
+void own_check_end(OwnCheck *check);
 
 static inline void own_check_add(OwnCheck *check, FindingKind kind, Slice text, Slice next) {
     findings_add(&check->findings, kind, check->server, text, next);
@@ -64,3 +69,6 @@ static inline void own_check_add(OwnCheck *check, FindingKind kind, Slice text, 
 /* own_limits.c: how near the limits are, of the whole server and of one stream. */
 void own_check_limits(OwnCheck *check, const JetStream *js);
 void own_check_stream_limits(OwnCheck *check, const Stream *stream);
+void own_check_index(OwnCheck *check);
+/* own_keys.c: the access keys that were used on that worker. */
+void own_check_keys(OwnCheck *check, const JetStream *js);

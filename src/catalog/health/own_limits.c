@@ -1,4 +1,6 @@
 /* Findings about limits at which writes are refused: when one is near, and when it is reached. */
+#include <string.h>
+
 #include "base/arith.h"
 #include "catalog/health/own_check.h"
 #include "journal/store_memory.h"
@@ -11,6 +13,9 @@
 /* A volume that other programs fill is no finding while it has so much room, and more than the
  * store holds. */
 #define AMPLE_ROOM_BYTES ((uint64_t)10 << 30)
+
+/* Puts become many times slower when a key has less than 25 bytes, and this warns before. */
+enum { MEMORY_PER_SUBJECT_MIN = 32 };
 
 #define BYTES(check, count) findings_format_bytes(&(check)->findings, count)
 
@@ -101,6 +106,22 @@ static void check_memory(OwnCheck *check, const JetStream *js) {
             memory_remedy(check, js));
 }
 
+/* The index of a stream with few subjects is seldom read, however large it is. */
+void own_check_index(OwnCheck *check) {
+    const uint64_t memory = check->facts.use.memory_size;
+
+    if (memory == 0 || check->subjects <= memory / MEMORY_PER_SUBJECT_MIN)
+        return;
+    own_check_add(
+        check, FINDING_INDEX_OUTGROWS_MEMORY,
+        OWN_TEXT(check,
+                 "the index of %llu keys and subjects has outgrown the server's memory of "
+                 "%s, so puts become much slower",
+                 (unsigned long long)check->subjects, BYTES(check, memory)),
+        OWN_TEXT(check, "Give the server at least %s, or purge keys.",
+                 BYTES(check, 2 * check->subjects * MEMORY_PER_SUBJECT_MIN)));
+}
+
 /* ---- the configured limits ---- */
 
 static void check_storage(OwnCheck *check, const JetStream *js, Storage storage) {
@@ -185,11 +206,13 @@ static void check_stream_limit(OwnCheck *check, const Stream *stream, const char
     if (limit <= 0 || (!is_full && !is_near(used, (uint64_t)limit)))
         return;
     const char *name = findings_format_word(&check->findings, stream_name(stream));
+    const char *size = strcmp(option, "bytes") == 0 ? BYTES(check, (uint64_t)limit)
+                                                    : OWN_TEXT(check, "%lld", (long long)limit).ptr;
     own_check_add(
         check, is_full ? FINDING_STREAM_FULL : FINDING_STREAM_FILLING,
-        OWN_TEXT(check, "stream %.*s > %.*s %s its max_%s of %lld, where it refuses writes",
+        OWN_TEXT(check, "stream %.*s > %.*s %s its max_%s of %s, where it refuses writes",
                  SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
-                 is_full ? "has reached" : "holds over 90% of", option, (long long)limit),
+                 is_full ? "has reached" : "holds over 90% of", option, size),
         OWN_TEXT(check,
                  "Raise the limit with `nats stream edit %s --max-%s N`, or remove messages.", name,
                  option));

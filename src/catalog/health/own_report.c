@@ -105,6 +105,7 @@ Slice own_report_bytes(const OwnReport *report) {
 static void end_tour(Tour *tour) {
     OwnReport *report = tour->report;
 
+    own_check_end(&tour->check);
     findings_finish(&tour->check.findings);
     if (tour->number > report->taken) {
         report->taken = tour->number;

@@ -10,6 +10,8 @@
 #define CONFIRM_WAIT_NS ((uint64_t)4 * NS_PER_S)
 /* With keys_without_quorum. Clients give a login two seconds. */
 #define SHORT_WAIT_NS ((uint64_t)500 * NS_PER_MS)
+/* A key's refusals are forgotten after so long without one. */
+#define REFUSALS_KEPT_NS ((uint64_t)120 * NS_PER_S)
 
 struct KeyCache {
     JetStream *js;
@@ -21,7 +23,7 @@ struct KeyCache {
     Map64 first_missed;  /* of a lost member's replica: when the first key was created without it */
     List short_waits;    /* Wait; for the read in flight, or SHORT_WAIT_NS */
     Timer short_timer;
-    Map uses;           /* id -> KeyUse, owned */
+    Map uses;           /* id -> NotedUse, owned */
     List confirmations; /* Wait; the mark is when it began */
     Timer timer;        /* for the first of them */
     List watchers;      /* Wait */
@@ -38,10 +40,16 @@ typedef struct CatalogRead {
     uint64_t repeat_ns;
 } CatalogRead;
 
-typedef struct KeyUse {
-    int64_t last_ns;
+typedef struct NotedUse {
+    KeyUse use;
+    uint64_t old_secret_until_ns, refusals_until_ns; /* mono: then those parts of use are over */
     char id[STORED_KEY_ID_LEN];
-} KeyUse;
+} NotedUse;
+
+typedef struct RefusalMail {
+    Mail mail;
+    char id[STORED_KEY_ID_LEN];
+} RefusalMail;
 
 typedef struct ChangeMail {
     Mail mail;
@@ -108,29 +116,80 @@ const StoredKey *key_cache_find(const KeyCache *cache, Slice id) {
     return map_get(&cache->table.by_id, id);
 }
 
-void key_cache_note_use(KeyCache *cache, const StoredKey *key) {
-    if (!key->expires_ns || key->id.len != STORED_KEY_ID_LEN)
-        return;
-    KeyUse *use = map_get(&cache->uses, key->id);
-    if (!use) {
-        use = mem_alloc(sizeof *use);
-        (void)bytes_put(use->id, key->id);
-        (void)map_put(&cache->uses, slice_from(use->id, sizeof use->id), use);
+/* id has STORED_KEY_ID_LEN bytes. */
+static NotedUse *need_use(KeyCache *cache, Slice id) {
+    NotedUse *noted = map_get(&cache->uses, id);
+
+    if (!noted) {
+        noted = mem_zalloc(sizeof *noted);
+        (void)bytes_put(noted->id, id);
+        (void)map_put(&cache->uses, slice_from(noted->id, sizeof noted->id), noted);
     }
-    use->last_ns = jetstream_now_ns(cache->js);
+    return noted;
+}
+
+void key_cache_note_use(KeyCache *cache, const StoredKey *key) {
+    if (key->expires_ns && key->id.len == STORED_KEY_ID_LEN)
+        need_use(cache, key->id)->use.last_ns = jetstream_now_ns(cache->js);
+}
+
+/* If several old secrets are in use, the cache keeps the one that ends first. */
+void key_cache_note_old_secret(KeyCache *cache, const StoredKey *key, const OldSecret *secret,
+                               uint64_t lasts_ns) {
+    const uint64_t now_ns = cache->js->home->now_ns;
+
+    if (key->id.len != STORED_KEY_ID_LEN || !key_cache_find(cache, key->id))
+        return;
+    NotedUse *noted = need_use(cache, key->id);
+    if (now_ns < noted->old_secret_until_ns && noted->use.old_secret_ends_ns < secret->expires_ns)
+        return;
+    if (noted->use.old_secret_ends_ns != secret->expires_ns ||
+        noted->old_secret_until_ns < now_ns + lasts_ns)
+        noted->old_secret_until_ns = now_ns + lasts_ns;
+    noted->use.old_secret_ends_ns = secret->expires_ns;
+}
+
+static void on_refusal(Worker *here, Mail *mail) {
+    RefusalMail *refusal = CONTAINER_OF(mail, RefusalMail, mail);
+    const Slice id = slice_from(refusal->id, sizeof refusal->id);
+
+    if (here->jetstream && key_cache_find(here->jetstream->keys, id)) {
+        NotedUse *noted = need_use(here->jetstream->keys, id);
+        noted->use.refusals = here->now_ns < noted->refusals_until_ns ? noted->use.refusals + 1 : 1;
+        noted->refusals_until_ns = here->now_ns + REFUSALS_KEPT_NS;
+    }
+    mem_free(refusal);
+}
+
+void key_cache_note_refusal(KeyCache *cache, const StoredKey *key) {
+    Worker *home = cache->js->home;
+
+    if (key->id.len != STORED_KEY_ID_LEN)
+        return;
+    RefusalMail *refusal = mem_alloc(sizeof *refusal);
+    *refusal = (RefusalMail){.mail.arrive = on_refusal};
+    (void)bytes_put(refusal->id, key->id);
+    worker_post(home, home->all[0], &refusal->mail);
 }
 
 void key_cache_each_used(const KeyCache *cache,
-                         void (*each)(void *cookie, const StoredKey *key, int64_t used_ns,
+                         void (*each)(void *cookie, const StoredKey *key, const KeyUse *use,
                                       int64_t now_ns),
                          void *cookie) {
+    const uint64_t mono_ns = cache->js->home->now_ns;
     Slice id;
-    void *use;
+    void *value;
 
-    for (size_t at = 0; map_next(&cache->uses, &at, &id, &use);) {
+    for (size_t at = 0; map_next(&cache->uses, &at, &id, &value);) {
         const StoredKey *key = key_cache_find(cache, id);
+        const NotedUse *noted = value;
+        KeyUse use = noted->use;
+        if (mono_ns >= noted->old_secret_until_ns)
+            use.old_secret_ends_ns = 0;
+        if (mono_ns >= noted->refusals_until_ns)
+            use.refusals = 0;
         if (key)
-            each(cookie, key, ((const KeyUse *)use)->last_ns, jetstream_now_ns(cache->js));
+            each(cookie, key, &use, jetstream_now_ns(cache->js));
     }
 }
 

@@ -42,11 +42,24 @@ bool key_cache_keeps_connections(KeyCache *cache);
 /* Ends wait when any key is changed or removed. */
 void key_cache_watch(KeyCache *cache, Wait *wait);
 
+/* ---- how keys are used, for the findings ---- */
+
+typedef struct KeyUse {
+    int64_t last_ns;            /* wall; it is kept only while the key has an expiry */
+    int64_t old_secret_ends_ns; /* wall; not 0: an old secret that ends then is in use */
+    uint64_t refusals;          /* of this server, since the last two minutes without one */
+} KeyUse;
+
 /* A connection is open with that key. key_cache_check notes a use too. */
 void key_cache_note_use(KeyCache *cache, const StoredKey *key);
-/* The keys with an expiry that were used on this worker since the start. Times are wall times. */
+/* A client has used that old secret of the key, which counts as in use for lasts_ns. */
+void key_cache_note_old_secret(KeyCache *cache, const StoredKey *key, const OldSecret *secret,
+                               uint64_t lasts_ns);
+/* A client has named that key, and does not know its secret. The first worker counts for all. */
+void key_cache_note_refusal(KeyCache *cache, const StoredKey *key);
+/* The keys of which this worker has noted something since the start. now_ns is wall time. */
 void key_cache_each_used(const KeyCache *cache,
-                         void (*each)(void *cookie, const StoredKey *key, int64_t used_ns,
+                         void (*each)(void *cookie, const StoredKey *key, const KeyUse *use,
                                       int64_t now_ns),
                          void *cookie);
 

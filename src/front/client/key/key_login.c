@@ -9,6 +9,8 @@
 
 /* Less than the margin that a revocation adds to a lease. */
 #define CHECK_INTERVAL_NS ((uint64_t)250 * NS_PER_MS)
+/* An old secret counts as in use for so long after its last connection has closed. */
+#define OLD_SECRET_LASTS_NS ((uint64_t)5 * NS_PER_S)
 
 typedef struct KeyLogins {
     Clients *clients;
@@ -38,12 +40,17 @@ static void login_free(KeyLogin *login) {
     mem_free(login);
 }
 
+/* It also notes the use of an old secret. */
 static bool accepts_secret(const StoredKey *key, Slice secret, const JetStream *js) {
     const OldSecrets old = stored_key_old_secrets(key, jetstream_now_ns(js));
     bool is_accepted = secret_equal(key->secret, secret);
 
-    for (size_t i = 0; i < old.len; i++)
-        is_accepted |= secret_equal(old.at[i].text, secret);
+    for (size_t i = 0; i < old.len; i++) {
+        if (!secret_equal(old.at[i].text, secret))
+            continue;
+        key_cache_note_old_secret(js->keys, key, &old.at[i], OLD_SECRET_LASTS_NS);
+        is_accepted = true;
+    }
     return is_accepted;
 }
 
@@ -287,6 +294,7 @@ void key_login_connect(Client *client, Slice json, const AuthClaim *claim) {
     } else if (!key) {
         refuse(client, key, "the key was revoked, or never existed");
     } else if (!accepts_secret(key, claim->password, js)) {
+        key_cache_note_refusal(js->keys, key);
         refuse(client, key, "the secret is wrong, or was replaced");
     } else if (state == KEY_STATE_EXPIRED) {
         refuse(client, key, "the key has expired");

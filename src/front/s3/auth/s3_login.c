@@ -423,7 +423,26 @@ static S3Fault try_secret(S3Login *login, Slice secret, SignedTexts *texts) {
                : signature_check_v2(request, signature, secret, texts);
 }
 
-/* After a rotation it may set the holder's secret to an old one. */
+/* After a rotation it may set the holder's secret to an old one. A wrong link or form says nothing
+ * of the application that holds the key, as anybody can alter one. */
+static S3Fault try_old_secrets(S3Login *login, KeyHolder *holder, S3Fault fault,
+                               SignedTexts *texts) {
+    const uint64_t lasts_ns = (uint64_t)60 * NS_PER_S; /* S3 clients keep no login open */
+    const JetStream *js = login->attempt.request->home->jetstream;
+    const OldSecrets old = stored_key_old_secrets(login->stored_key, jetstream_now_ns(js));
+
+    for (size_t i = 0; fault.error && i < old.len; i++) {
+        holder->secret = old.at[i].text;
+        fault = try_secret(login, holder->secret, texts);
+        if (!fault.error)
+            key_cache_note_old_secret(js->keys, login->stored_key, &old.at[i], lasts_ns);
+    }
+    if (fault.error == S3_SignatureDoesNotMatch &&
+        login->attempt.signature.place == SIGNED_IN_HEADER)
+        key_cache_note_refusal(js->keys, login->stored_key);
+    return fault;
+}
+
 static Step check_signature(S3Login *login, KeyHolder *holder) {
     S3Request *request = login->attempt.request;
     const Signature *signature = &login->attempt.signature;
@@ -431,14 +450,8 @@ static Step check_signature(S3Login *login, KeyHolder *holder) {
     if (signature->version == SIGNATURE_NONE)
         return STEP_DONE; /* the no_auth_user */
     S3Fault fault = try_secret(login, holder->secret, &texts);
-    if (fault.error && login->stored_key) {
-        const OldSecrets old =
-            stored_key_old_secrets(login->stored_key, jetstream_now_ns(request->home->jetstream));
-        for (size_t i = 0; fault.error && i < old.len; i++) {
-            holder->secret = old.at[i].text;
-            fault = try_secret(login, holder->secret, &texts);
-        }
-    }
+    if (fault.error && login->stored_key)
+        fault = try_old_secrets(login, holder, fault, &texts);
     if (fault.error && texts.string_to_sign.len)
         s3_add_error_detail(request, "StringToSign", buf_slice(&texts.string_to_sign));
     if (fault.error && texts.canonical_request.len)
