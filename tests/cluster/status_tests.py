@@ -77,9 +77,23 @@ def status_shows_the_backups_of_a_single_server(context):
 
 
 @test(only_ours=True)
-def status_tells_how_to_get_a_system_user(context):
-    with Server(context.binary) as server:
+def status_needs_no_user_where_the_server_has_no_login(context):
+    with Server(context.binary, "server_name: first\n") as server:
+        code, screen = status(context, NATS_URL=server.url)
+        assert code == 0 and "Status: ok, as first sees it" in screen and "no backup is scheduled" in screen, screen
+    with Server(context.binary, 'monitor_auth { token: "0123456789abcdef0123456789abcdef" }\n') as server:
         code, said = status(context, NATS_URL=server.url)
+        assert code == 2 and "system account" in said, said
+    with Cluster(context.binary, jetstream=True) as cluster:
+        until(lambda: len(until_reported(context, cluster["n2"].url, "ok")["servers"]) == 3)
+        cluster["n3"].kill()
+        until_shown(context, cluster["n2"].url, "degraded", "as n2 sees it", "n3 is offline")
+
+
+@test(only_ours=True)
+def status_tells_how_to_get_a_system_user(context):
+    with Server(context.binary, "authorization { users: [{ user: a, password: a }] }\n") as server:
+        code, said = status(context, NATS_URL=server.url, NATS_USER="a", NATS_PASSWORD="a")
         assert code == 2 and "system account" in said, said
         with open(f"{server.dir}/server.conf", "a") as file:
             file.write(said.split("`")[1].replace("...", "sys"))

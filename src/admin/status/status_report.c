@@ -6,6 +6,7 @@
 #include <string.h>
 
 enum { STREAMS_MAX = 10000 }; /* further streams in trouble are only counted */
+enum { SERVER_ID_BYTES = 128 };
 
 static bool has_text(const json_t *object, const char *member, const char *text) {
     return strcmp(text_of(object, member), text) == 0;
@@ -21,14 +22,15 @@ typedef struct Request {
     natsStatus status;
 } Request;
 
-/* to: a server's ID, or PING for all. Takes body. */
-static Request request_open(Side *side, const char *to, const char *verb, json_t *body) {
+/* kind: SERVER or ACCOUNT. to: a server's ID, or PING for all. Takes body. */
+static Request request_open_of(Side *side, const char *kind, const char *to, const char *verb,
+                               json_t *body) {
     Request request = {.side = side, .verb = verb, .deadline_ms = nats_Now() + SIDE_ANSWER_MS};
     char *text = json_dumps(body, JSON_COMPACT);
     natsInbox *inbox = NULL;
     Buf subject = {0};
 
-    buf_printf(&subject, "$SYS.REQ.SERVER.%s.%s", to, verb);
+    buf_printf(&subject, "$SYS.REQ.%s.%s.%s", kind, to, verb);
     request.status = natsInbox_Create(&inbox);
     if (request.status == NATS_OK)
         request.status = natsConnection_SubscribeSync(&request.answers, side->connection, inbox);
@@ -40,6 +42,10 @@ static Request request_open(Side *side, const char *to, const char *verb, json_t
     free(text);
     json_decref(body);
     return request;
+}
+
+static Request request_open(Side *side, const char *to, const char *verb, json_t *body) {
+    return request_open_of(side, "SERVER", to, verb, body);
 }
 
 /* The caller owns the answer. NULL: no more came in time. Errors are skipped. */
@@ -110,13 +116,34 @@ static json_t *ask_peers_for_view(Side *side, const json_t *stats) {
     return view;
 }
 
+/* NULL: the server has logins, or is of release 0.5 or older. It then answers with other figures.
+ */
+static json_t *ask_server_without_logins(Side *side) {
+    char id[SERVER_ID_BYTES] = "";
+    json_t *body = view_query(), *view;
+
+    (void)natsConnection_GetConnectedServerId(side->connection, id, sizeof id);
+    json_object_set_new(body, "hw_status", json_string(id));
+    json_object_set_new(body, "include_unused", json_true());
+    Request request = request_open_of(side, "ACCOUNT", "PING", "STATZ", body);
+    while ((view = request_next(&request)) != NULL &&
+           !has_text(json_object_get(view, "server"), "id", id))
+        json_decref(view);
+    request_close(&request);
+    if (json_object_get(json_object_get(view, "data"), "findings"))
+        return view;
+    json_decref(view);
+    return NULL;
+}
+
 /* The connected server's answer. A peer stands in for one without JetStream or of release 0.2. */
-json_t *status_ask_for_view(Side *side) {
+static json_t *ask_for_view(Side *side, bool *out_lacks_system_user) {
     natsStatus status;
-    char id[128] = "";
+    char id[SERVER_ID_BYTES] = "";
 
     (void)natsConnection_GetConnectedServerId(side->connection, id, sizeof id);
     json_auto_t *stats = ask(side, id, "STATSZ", json_object(), &status);
+    *out_lacks_system_user = status == NATS_NO_RESPONDERS;
     if (status == NATS_NO_RESPONDERS)
         side_fail(side,
                   "the server runs and accepts this client, but reports only to a user of the "
@@ -140,6 +167,10 @@ json_t *status_ask_for_view(Side *side) {
                   text_of(server, "name"),
                   has_jetstream ? "is older than Holdwater 0.3" : "has no JetStream");
     return view;
+}
+
+json_t *status_ask_for_view(Side *side) {
+    return ask_for_view(side, &(bool){false});
 }
 
 /* ---- what only each server knows ---- */
@@ -286,9 +317,12 @@ static json_t *finish_report(json_t *report, const json_t *view, json_t *finding
 }
 
 json_t *status_report_take(Side *side) {
-    json_auto_t *view = status_ask_for_view(side);
-    if (!view)
-        return NULL;
+    bool lacks_system_user;
+    json_auto_t *view = ask_for_view(side, &lacks_system_user);
+    if (!view) {
+        view = lacks_system_user ? ask_server_without_logins(side) : NULL;
+        return view ? status_report_of_page(view) : NULL;
+    }
     json_t *report = cluster_of(view) ? json_incref(cluster_of(view)) : begin_alone(view);
     json_t *servers = json_object_get(report, "servers");
     json_t *findings = json_incref(json_object_get(json_object_get(view, "data"), "findings"));

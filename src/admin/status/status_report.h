@@ -6,8 +6,8 @@
 
 enum { TOLERANT_SERVERS_MIN = 3 }; /* fewer have no majority without one of them */
 
-/* side: open, as a user of the system account. The caller owns the report. NULL: the state is
- * unknown, and side->error says why. */
+/* side: open, as a user of the system account, or on a server without logins. The caller owns the
+ * report. NULL: the state is unknown, and side->error says why. */
 json_t *status_report_take(Side *side);
 /* This makes the report from one answer to CLUSTERZ that has findings, without asking each
  * server. */

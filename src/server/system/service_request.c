@@ -12,6 +12,7 @@ typedef struct ServiceBody {
     Slice sort, user, mqtt_client, acc, account, filter_subject, test, stream, group;
     Slice name, account_name; /* of /gatewayz */
     Slice accounts, consumer; /* true, or something else with other endpoints */
+    Slice hw_status;
     /* Servers that others are not asked. */
     Slice server_name, host, cluster, domain, *tags;
     size_t tag_count;
@@ -58,6 +59,7 @@ static const JsonField body_fields[] = {
     TEXT_FIELD(host),
     TEXT_FIELD(cluster),
     TEXT_FIELD(domain),
+    TEXT_FIELD(hw_status),
     JSON_LIST_ROW(ServiceBody, tags, tag_count, "tags", JSON_STRINGS),
     JSON_ROW(ServiceBody, accounts, "accounts", JSON_RAW),
     JSON_ROW(ServiceBody, consumer, "consumer", JSON_RAW),
@@ -153,7 +155,15 @@ static bool is_asked(const VarzFacts *facts, const ServiceBody *body) {
     return is_named(facts->monitor->server_name, body->server_name, body->exact_match) &&
            is_named(facts->clients->host, body->host, body->exact_match) &&
            is_named(facts->clients->cluster, body->cluster, body->exact_match) &&
-           is_named(options->jetstream.domain, body->domain, true);
+           is_named(options->jetstream.domain, body->domain, true) &&
+           is_named(facts->monitor->server_id, body->hw_status, true);
+}
+
+/* Then every client may do all, and the monitoring port would show the findings to anybody. */
+static bool has_no_login(const Options *options) {
+    const AuthorizationOptions *auth = &options->authorization;
+    return auth->users.len == 0 && auth->token.len == 0 && !options->has_accounts &&
+           !options->trust && options->monitor_token.len == 0;
 }
 
 Status service_request_read(Slice json, const VarzFacts *facts, Arena *arena,
@@ -166,7 +176,9 @@ Status service_request_read(Slice json, const VarzFacts *facts, Arena *arena,
         return status;
     request->is_asked = is_asked(facts, &body);
     request->includes_unused = body.include_unused;
-    put_text(&request->query, "acc", buf_slice(&request->account));
+    request->wants_status = body.hw_status.len > 0 && has_no_login(facts->options);
+    if (!request->wants_status)
+        put_text(&request->query, "acc", buf_slice(&request->account));
     write_query(&request->query, &body);
     return OK;
 }

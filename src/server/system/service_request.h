@@ -8,6 +8,7 @@ typedef struct ServiceRequest {
     Buf query;     /* each parameter with "&" in front */
     bool is_asked; /* a request to all servers may name those that shall answer */
     bool includes_unused;
+    bool wants_status; /* "hw_status" has the ID of this server, which has no login */
 } ServiceRequest;
 
 /* Fills request from the JSON body. If that is invalid, why has the text for the client. */

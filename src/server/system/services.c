@@ -68,6 +68,9 @@ static const Endpoint endpoints[] = {
     {LIT("CONNS"), LIT("/accstatz"), ANSWER_COUNT, false, true},
 };
 enum { ENDPOINT_COUNT = sizeof endpoints / sizeof endpoints[0] };
+/* A server without logins has no system user, so `holdwater status` asks it by an endpoint for
+ * users. A subject of its own would show in the subscriptions that nats-server's tools count. */
+static const Endpoint status_endpoint = {LIT("CLUSTERZ"), LIT("/clusterz"), ANSWER_DATA};
 
 struct Services {
     Port port; /* on worker 0 */
@@ -276,6 +279,8 @@ static void request_arrives(Worker *main, Mail *mail) {
     } else if (!call->request.is_asked) {
         send_answer(call);
     } else {
+        if (call->request.wants_status)
+            call->endpoint = &status_endpoint;
         call->page.query = slice_from_at(buf_slice(&call->request.query), 1);
         AnswerKind answer = call->endpoint->answer;
         bool is_own = answer == ANSWER_STATSZ || answer == ANSWER_ACTION || answer == ANSWER_DONE;
