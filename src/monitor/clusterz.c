@@ -55,6 +55,7 @@ static void write_server(Buf *out, const Diagnosis *diagnosis, const ServerDiagn
     if (server->down_ns)
         json_add_time(out, "down_since", diagnosis->now_ns - (int64_t)server->down_ns);
     json_add_true_if(out, "down_longer", server->is_down_longer);
+    json_add_true_if(out, "cannot_evacuate", server->cannot_evacuate);
     if (server->is_evacuated) {
         Buf text = {0};
         diagnosis_write_evacuation(&text, server);

@@ -4,6 +4,7 @@ import contextlib
 import socket
 import threading
 
+from lib.cluster.commands import status
 from lib.cluster.replicated import call, lead, publish
 from lib.cluster.rig import Cluster, hold_port
 from lib.line import Line
@@ -67,3 +68,9 @@ def all_streams_serve_through_all_servers_beside_a_broken_link(context):
                     for stream in ("n1", "n2", "n3"):
                         publish(wire, stream, b"x")
             n1.until_logged("the link to another server is broken")
+
+            def screen():
+                return status(context, NATS_URL=n3.url)[1]
+
+            wanted = "the link between n1 and n2 is broken", "server n3: 3 streams would stop", "away? No"
+            until(lambda: (shown := screen()) and all(text in shown for text in wanted), screen)

@@ -57,7 +57,7 @@ def each_server_tells_who_is_offline_and_which_streams_suffer(context):
         for member in (n1, n2):
             until_streams(member, [("Z", "offline", gone), *((name, "under_replicated", gone) for name in "ST")])
             counts = "Servers: 2 of 3 online. Streams: 1 offline, 0 without quorum, 2 under-replicated"
-            until_warned(member, 200, counts, f"'A > Z' is offline: {gone}", "`holdwater evacuate n3`")
+            until_warned(member, 200, counts, f"'A > Z' is offline: {gone}", "No other server can take its replicas")
             assert gauges(member)["streams_offline"] == gauges(member)["servers_offline"] == 1
         assert 'account="A",stream_name="Z",state="offline"} 1' in metrics(n1)
         assert [each["name"] for each in view(n1, "?limit=1")["streams"]] == ["Z"]
@@ -137,7 +137,7 @@ def the_alert_rules_ask_for_metrics_and_labels_that_exist(context):
     of_job = {"job", "instance", "holdwater_cluster"}  # which Prometheus adds
     names = set(re.findall(r"\b(?:holdwater|nats)_\w+", rules)) - of_job
     labels = set(re.findall(r"\$labels\.(\w+)", rules)) - of_job
-    values = {f'{label}="{value}"' for label, choice in re.findall(r'(kind|severity)(?:=|!=|=~)"(.*?)"', rules) for value in choice.split("|")}
+    values = {f'{label}="{value}"' for label, choice in re.findall(r'(kind|severity)(?:=|!=|=~|!~)"(.*?)"', rules) for value in choice.split("|")}
     assert names and labels and values
     with SuperCluster(context, {"east": 1, "west": 1}, jetstream=True) as regions:
         for query in "", "?prefix=nats":

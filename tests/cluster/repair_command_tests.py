@@ -44,7 +44,8 @@ def a_repair_that_is_not_done_exits_with_2(context):
             ("sys", "scale NONE --replicas 1 --account A --force", "stream not found"),
         ):
             assert text in repair(n1, line, 2, user), line
-        assert "Replicas to move away from n2: 1" in repair(n1, "evacuate n2 --dry-run", 0)
+        preview = repair(n1, "evacuate n2 --dry-run", 0)
+        assert "Replicas to move away from n2: 1" in preview and "no other server can take any of them" in preview
         assert "n2 is not evacuated" in repair(n1, "evacuate n2 --undo", 0)
         assert len(until_on(wire, "S", 3)) == 3 and messages_of(wire, "S") == messages
 

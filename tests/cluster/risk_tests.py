@@ -61,7 +61,8 @@ def status_tells_what_a_server_or_zone_would_take_along(context):
         assert [each["name"] for each in report["losses"] if each["stops_meta_group"]] == ["az:a"]
 
         cluster["n2"].kill()
-        screen = until_shown(context, url, "degraded", "server n1: 1 stream would stop", "evacuate n2", "offline for 15m")
+        screen = until_shown(context, url, "degraded", "server n1: 1 stream would stop", 'follow "Replace a host"')
+        assert "holdwater evacuate" not in screen
         assert re.search(r"n2 +offline for \d", screen)
         assert "peer-remove" not in screen or re.search(r"n2 +offline for \d+m", screen)
         with cluster["n1"].wire() as wire:
@@ -105,6 +106,17 @@ def status_follows_an_evacuation_and_the_replacement_of_a_dead_server(context):
                     "If the data of n3 is lost, start with an empty data directory")
         cluster.add("n4").start()
         until_shown(context, url, "degraded", "The vote of n3 still counts: a majority is 3 of 4", "it has no replicas")
+
+
+@test(only_ours=True)
+def status_advises_an_evacuation_if_a_server_can_take_the_replicas(context):
+    with healthy_cluster(context.binary, 4) as cluster:
+        with cluster["n1"].wire() as wire:
+            configure(wire, "CREATE", "S", 3)
+            lost = cluster[max(until_on(wire, "S", 3))]
+        until_shown(context, cluster["n1"].url, "ok")
+        lost.kill()
+        until_shown(context, cluster["n1"].url, "degraded", f"`holdwater evacuate {lost.name}`", "offline for 15m")
 
 
 @test(only_ours=True)

@@ -119,6 +119,10 @@ static RepairEnd evacuate(Repair *repair) {
         "Replicas to move away from %s: %lld\n"
         "Nothing is lost, and the streams keep serving. The server gets no new replicas.\n",
         name, replicas_on(repair, name));
+    if (json_is_true(json_object_get(view_server(repair->view, name), "cannot_evacuate")))
+        (void)puts(
+            "But no other server can take any of them, so none moves until you add one.\n"
+            "If the host is lost, follow \"Replace a host\" in docs/operations/recovery.md.");
     if (!repair_confirm(repair, "evacuate it", &end))
         return end;
     if (!succeeded(

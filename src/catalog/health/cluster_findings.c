@@ -60,6 +60,16 @@ static void add_faulty_servers(Judge *judge) {
     }
 }
 
+static void add_broken_links(Judge *judge) {
+    for (size_t i = 0; i < judge->diagnosis->broken_link_count; i++) {
+        const BrokenLink *link = &judge->diagnosis->broken_links[i];
+        buf_printf(&judge->text, "the link between %.*s and %.*s is broken", SLICE_ARG(link->one),
+                   SLICE_ARG(link->other));
+        buf_append_lit(&judge->next, MISSING_LINK_REMEDY);
+        add(judge, FINDING_MISSING_LINK, (AwaitedList){(Awaited[]){{link->one}, {link->other}}, 2});
+    }
+}
+
 static void add_unreachable_regions(Judge *judge) {
     const Diagnosis *diagnosis = judge->diagnosis;
 
@@ -284,6 +294,7 @@ static void add_restore(Judge *judge) {
 static void add_faults(Judge *judge) {
     add_unreachable_regions(judge);
     add_meta_problem(judge);
+    add_broken_links(judge);
     add_faulty_servers(judge);
     for (StreamCondition condition = 0; condition < CONDITION_HEALTHY; condition++)
         add_streams(judge, condition);

@@ -22,6 +22,17 @@ static bool is_being_replaced(const Catalog *catalog, const Member *member) {
            catalog->cluster && !neighbours_is_foreign(catalog->cluster, member_name(member));
 }
 
+static bool can_evacuate(const Catalog *catalog, uint32_t server) {
+    const Planner planner = catalog_planner(catalog);
+    uint64_t group;
+    void *asset;
+
+    for (size_t at = 0; map64_next(&catalog->by_group, &at, &group, &asset);)
+        if (plan_can_evacuate(catalog, &planner, asset, server))
+            return true;
+    return false;
+}
+
 /* A name is listed once, with its newest store. */
 static void list_server(const Inspection *all, const Member *member, ServerState state) {
     Diagnosis *diagnosis = all->diagnosis;
@@ -51,6 +62,10 @@ static void list_server(const Inspection *all, const Member *member, ServerState
         .file_bytes = summary->file_bytes,
         .memory_bytes = summary->memory_bytes};
     ServerDiagnosis *server = &diagnosis->servers[at];
+    server->cannot_evacuate =
+        server->replicas &&
+        (state.is_down || state.fault == FAULT_OFFLINE || all->parts & DIAGNOSE_LOSSES) &&
+        !can_evacuate(all->catalog, member->server->number);
     server->has_report = own_report_parse(summary->report, &server->facts, &server->findings);
     server->findings = arena_copy(diagnosis->arena, server->findings);
 }
@@ -85,6 +100,30 @@ static void inspect_servers(Inspection *all) {
             list_server(all, member, state);
     }
     sort_array(diagnosis->servers, diagnosis->server_count, by_server);
+}
+
+/* A link of this server shows as the fault of its other end. Links between regions are left out, as
+ * regions around a hub are meant to lack them. */
+static void list_broken_links(const Inspection *all) {
+    const Catalog *catalog = all->catalog;
+    const LinkWatch *watch = catalog->cluster ? &catalog->cluster->links : NULL;
+    Diagnosis *diagnosis = all->diagnosis;
+
+    if (!watch || watch->links.len == 0)
+        return;
+    const uint32_t own = members_own_number(catalog->members);
+    diagnosis->broken_links = arena_alloc(diagnosis->arena, watch->links.len * sizeof(BrokenLink));
+    for (const WatchedLink *link = watch->links.at; link < watch->links.at + watch->links.len;
+         link++) {
+        const Holder *one = holder_of(all, link->one), *other = holder_of(all, link->other);
+        if (!one || !other || link->one == own || link->other == own ||
+            !slice_equal(one->cluster, other->cluster) ||
+            !link_watch_is_broken(watch, link->one, link->other))
+            continue;
+        diagnosis->broken_links[diagnosis->broken_link_count++] =
+            slice_compare(one->name, other->name) < 0 ? (BrokenLink){one->name, other->name}
+                                                      : (BrokenLink){other->name, one->name};
+    }
 }
 
 static void sum_clusters(Diagnosis *diagnosis) {
@@ -427,6 +466,7 @@ Diagnosis *diagnosis_new_with(const Catalog *catalog, DiagnosisQuery query, unsi
         return diagnosis;
     }
     inspect_servers(&all);
+    list_broken_links(&all);
     sum_clusters(diagnosis);
     inspect_meta_group(&all);
     list_single_copies(diagnosis, &catalog->single_copies, &query);

@@ -119,6 +119,9 @@ typedef struct ServerDiagnosis {
     Fault fault;
     uint32_t replicas;
     bool is_evacuated;
+    /* No other server can take any of its replicas. This is known if it is down, or with
+     * DIAGNOSE_LOSSES. */
+    bool cannot_evacuate;
     uint64_t down_ns;    /* since this server has last heard it; 0: it is online */
     bool is_down_longer; /* perhaps: it has not been heard since this server started */
     bool has_failed_disk;
@@ -131,6 +134,11 @@ typedef struct ServerDiagnosis {
     OwnFacts facts;
     Slice findings; /* for findings_add_packed */
 } ServerDiagnosis;
+
+/* Two other servers of one cluster have no link to each other, while a third hears both. */
+typedef struct BrokenLink {
+    Slice one, other; /* in the order of their names */
+} BrokenLink;
 
 /* One cluster of a super-cluster. */
 typedef struct ClusterDiagnosis {
@@ -153,6 +161,8 @@ typedef struct Diagnosis {
     bool is_replacing_store;  /* a server is joining, and the catalog still has its former store */
     ServerDiagnosis *servers; /* by name */
     size_t server_count;
+    BrokenLink *broken_links;
+    size_t broken_link_count;
     ClusterDiagnosis *clusters; /* by name; none outside a super-cluster */
     size_t cluster_count;
     size_t counts[CONDITION_HEALTHY]; /* of all streams that the query matches */

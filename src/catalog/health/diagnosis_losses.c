@@ -2,6 +2,7 @@
  * current count, so the answer gets worse while anything else is down. */
 #include "base/sort.h"
 #include "catalog/health/diagnosis_private.h"
+#include "catalog/meta/catalog_cluster.h"
 #include "catalog/meta/meta_members.h"
 #include "catalog/plan/plan_status.h"
 
@@ -13,6 +14,7 @@ typedef struct Domains {
 typedef struct Copy {
     const Domains *domains;
     bool votes;
+    uint32_t server;
 } Copy;
 
 static bool is_usable(Fault fault) {
@@ -61,9 +63,28 @@ static const Domains *find_domains(const Inspection *all) {
     return domains;
 }
 
+static bool votes_after(const DomainLoss *loss, const Copy *copy) {
+    return copy->votes && copy->domains->of[loss->kind] != loss;
+}
+
+/* Returns the most votes that one of the voters that are left can get over working links. */
+static size_t count_linked_voters(const LinkWatch *links, const DomainLoss *loss,
+                                  const Copy *copies, size_t count) {
+    size_t most = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        size_t votes = 0;
+        for (size_t k = 0; k < count && votes_after(loss, &copies[i]); k++)
+            votes += votes_after(loss, &copies[k]) &&
+                     !link_watch_is_broken(links, copies[i].server, copies[k].server);
+        most = votes > most ? votes : most;
+    }
+    return most;
+}
+
 /* LOSS_EFFECTS: none. voters: also those that are not among the copies. */
-static LossEffect effect_of(const DomainLoss *loss, const Copy *copies, size_t count,
-                            size_t voters) {
+static LossEffect effect_of(const Inspection *all, const DomainLoss *loss, const Copy *copies,
+                            size_t count, size_t voters) {
     size_t left = 0, voters_left = 0, voters_lost = 0;
 
     for (size_t i = 0; i < count; i++) {
@@ -73,6 +94,8 @@ static LossEffect effect_of(const DomainLoss *loss, const Copy *copies, size_t c
     }
     if (left == 0)
         return LOSS_NO_COPY;
+    if (all->diagnosis->broken_link_count)
+        voters_left = count_linked_voters(&all->catalog->cluster->links, loss, copies, count);
     if (voters_lost == 0 || voters_left * 2 > voters)
         return LOSS_EFFECTS;
     return voters_left ? LOSS_NO_MAJORITY : LOSS_READ_REPLICA;
@@ -105,14 +128,14 @@ static void judge_stream(const Inspection *all, const Domains *domains, const As
         if (is_new || (holder && lacks_writes(holder, asset)))
             continue;
         if (is_usable(fault) || (fault == FAULT_DISK && leads))
-            copies[count++] = (Copy){&domains[server], votes};
+            copies[count++] = (Copy){&domains[server], votes, server};
     }
     for (size_t i = 0; i < count; i++) {
         for (DomainKind kind = 0; kind < DOMAIN_KINDS; kind++) {
             DomainLoss *loss = copies[i].domains->of[kind];
             if (!loss || !is_first_in_domain(copies, i, kind))
                 continue;
-            const LossEffect effect = effect_of(loss, copies, count, voters);
+            const LossEffect effect = effect_of(all, loss, copies, count, voters);
             if (effect != LOSS_EFFECTS)
                 stream_set_add(&loss->streams[effect], all->diagnosis->arena, asset);
         }
@@ -131,11 +154,11 @@ static void judge_meta_group(const Inspection *all, const Domains *domains) {
         const Holder *holder = holder_of(all, server);
         voters += !meta_replicas[i].is_learner;
         if (holder && is_usable(holder->fault))
-            copies[count++] = (Copy){&domains[server], !meta_replicas[i].is_learner};
+            copies[count++] = (Copy){&domains[server], !meta_replicas[i].is_learner, server};
     }
     for (size_t i = 0; i < all->diagnosis->loss_count; i++) {
         DomainLoss *loss = &all->diagnosis->losses[i];
-        loss->stops_meta_group = effect_of(loss, copies, count, voters) != LOSS_EFFECTS;
+        loss->stops_meta_group = effect_of(all, loss, copies, count, voters) != LOSS_EFFECTS;
     }
 }
 

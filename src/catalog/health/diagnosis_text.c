@@ -240,11 +240,26 @@ static bool is_unreachable(const Diagnosis *diagnosis, Slice cluster) {
     return cluster.len > 0;
 }
 
+/* A replica behind such a link only seems to lag, or to wait for an election. */
+static void write_link_repairs(Buf *out, const Diagnosis *diagnosis, AwaitedList list) {
+    for (size_t i = 0; i < diagnosis->broken_link_count; i++) {
+        const BrokenLink *link = &diagnosis->broken_links[i];
+        bool is_concerned = false;
+        for (size_t at = 0; at < list.count; at++)
+            is_concerned |= slice_equal(list.at[at].server, link->one) ||
+                            slice_equal(list.at[at].server, link->other);
+        if (is_concerned)
+            buf_printf(out, " Repair the link between %.*s and %.*s.", SLICE_ARG(link->one),
+                       SLICE_ARG(link->other));
+    }
+}
+
 static void write_replica_remedy(Buf *out, const Diagnosis *diagnosis,
                                  const StreamDiagnosis *stream) {
     Slice replaced = first_with(stream->awaited, FAULT_OTHER_STORE);
 
     write_repairs(out, stream->awaited, stream->condition == CONDITION_UNDER_REPLICATED);
+    write_link_repairs(out, diagnosis, stream->awaited);
     write_account_remedy(out, stream);
     if (count_with(stream->awaited, FAULT_DATA_LOST))
         write_loss_remedy(out, stream);
@@ -354,11 +369,18 @@ static void write_meta_problem(Buf *out, const Diagnosis *diagnosis) {
 }
 
 static void write_healing(Buf *out, const Diagnosis *diagnosis, const ServerDiagnosis *server) {
-    if (server->replicas == 0 || server->is_evacuated || server->is_dead)
+    if (server->cannot_evacuate)
+        buf_printf(out,
+                   " No other server can take its replicas. If its %s is lost, follow \"Replace a "
+                   "%s\" in docs/operations/recovery.md.",
+                   server->has_failed_disk ? "disk" : "host",
+                   server->has_failed_disk ? "disk" : "host");
+    if (server->replicas == 0 || server->cannot_evacuate || server->is_evacuated || server->is_dead)
         return;
     buf_append_lit(out, " `holdwater evacuate ");
     shell_word_write(out, server->name);
-    buf_append_lit(out, "` replaces its replicas without a loss, if other servers can take them");
+    buf_append_lit(out,
+                   "` replaces its replicas without a loss, as far as other servers can take them");
     if (diagnosis->heal_after_ns) {
         buf_printf(out, "; that begins by itself when %s for ",
                    server->has_failed_disk ? "its disk has written nothing"
@@ -391,6 +413,7 @@ void diagnosis_write_server_remedy(Buf *out, const Diagnosis *diagnosis, Awaited
     write_repairs(out, list,
                   diagnosis->meta == META_HAS_LEADER && !diagnosis->counts[CONDITION_OFFLINE] &&
                       !diagnosis->counts[CONDITION_NO_QUORUM]);
+    write_link_repairs(out, diagnosis, list);
     if (diagnosis->meta != META_HAS_LEADER)
         return;
     for (size_t i = 0; i < diagnosis->server_count; i++)

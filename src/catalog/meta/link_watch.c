@@ -128,6 +128,10 @@ void link_watch_done(LinkWatch *watch) {
     vec_done(&watch->links);
 }
 
+bool link_watch_is_broken(const LinkWatch *watch, uint32_t one, uint32_t other) {
+    return is_broken(find(watch, one, other));
+}
+
 LinkState link_watch_state(const LinkWatch *watch, uint32_t server) {
     LinkState state = LINK_GOOD;
 

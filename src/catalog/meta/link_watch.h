@@ -54,6 +54,7 @@ typedef struct LinkWatch {
 void link_watch_tick(LinkWatch *watch, LinkReports reports);
 void link_watch_done(LinkWatch *watch);
 
+bool link_watch_is_broken(const LinkWatch *watch, uint32_t one, uint32_t other);
 /* Returns the state of that server's worst link. A link that its whole cluster lacks does not
  * count, since it makes none of those servers a worse leader. Regions around a hub lack such links
  * for good. */

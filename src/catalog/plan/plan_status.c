@@ -42,6 +42,20 @@ bool plan_is_stuck(const Catalog *catalog, const Planner *planner, const Asset *
     return !placement_fill(planner, &stream, (Vacancy){server, .share = move_share(reason)});
 }
 
+bool plan_can_evacuate(const Catalog *catalog, const Planner *planner, const Asset *asset,
+                       uint32_t server) {
+    const Assignment *assignment = &asset->assignment;
+    const PlanServer *host = planner_server(planner, server);
+    const int at = assignment_find(assignment, server);
+
+    if (!host || at < 0 || (!host->is_online && !assignment_is_replicated(assignment)))
+        return false;
+    if (assignment->marks[at] & MARK_LEAVING)
+        return true;
+    const PlanStream stream = catalog_plan_stream(catalog, planner, asset);
+    return placement_fill(planner, &stream, (Vacancy){server, .share = move_share(MOVE_EVACUATE)});
+}
+
 static RoomNeed need_of(const Move *move, size_t at) {
     if (move->reason == MOVE_REPAIR && !assignment_is_read(&move->next, at))
         return NEED_REPAIR;

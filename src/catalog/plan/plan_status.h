@@ -16,6 +16,9 @@ Misplacement plan_misplacement(const Catalog *catalog, const Planner *planner, c
 /* The asset has a replica on that server which is not leaving, and no other server can take it. */
 bool plan_is_stuck(const Catalog *catalog, const Planner *planner, const Asset *asset,
                    uint32_t server);
+/* The asset has a replica on that server, and an evacuation could put it elsewhere now. */
+bool plan_can_evacuate(const Catalog *catalog, const Planner *planner, const Asset *asset,
+                       uint32_t server);
 /* The server that would get a replica of the asset if it had the room, and what it lacks. 0: the
  * asset waits for no room. roomy: a second planner, which ignores room. It counts that replica from
  * now on, so a later result for the server includes this one. */
