@@ -2,6 +2,7 @@
 tests/s3/recovery.py runs the commands that need hosts."""
 
 import itertools
+import re
 import signal
 from pathlib import Path
 
@@ -237,11 +238,14 @@ def runbook_for_a_scrub_and_a_stuck_consumer(context):
         assert runbook.run("Bad sectors").count("no damage found") == 1
         assert runbook.run("Scrubbing").count("no damage found") == 3
 
-        config = {"durable_name": "WORKER", "ack_policy": "explicit", "max_ack_pending": 1}
+        config = {"durable_name": "WORKER", "ack_policy": "explicit", "max_ack_pending": 1, "ack_wait": 3600 * 10**9}
         ask(wire, "CONSUMER.CREATE.ORDERS.WORKER", {"stream_name": "ORDERS", "config": config})
         assert messages[0] in runbook.shell("nats consumer next ORDERS WORKER --no-ack --raw")
-        assert "Outstanding Acks: 1 out of maximum 1" in runbook.run("A consumer is stuck")
         runbook.run("A consumer is stuck", 1)
+        assert ask(wire, "CONSUMER.INFO.ORDERS.WORKER")["config"]["metadata"]["holdwater.stuck_after"] == "5m"
+        runbook.shell(runbook.block("A consumer is stuck", 1).replace("=5m", "=1ms"))
+        skip = r"WORKER has been stuck .* the ack of message 1,.*\n.*`(nats request .*?)`"
+        runbook.shell(until(lambda: re.search(skip, runbook.run("A consumer is stuck", codes=(0, 1, 2, 3))), "the finding")[1])
         assert messages[1] in runbook.shell("nats consumer next ORDERS WORKER --no-ack --raw")
 
 
