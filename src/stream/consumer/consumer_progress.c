@@ -35,10 +35,6 @@ typedef struct Judge {
     const MaxDelivered *given_up;
 } Judge;
 
-static uint64_t later(uint64_t a_ns, uint64_t b_ns) {
-    return a_ns > b_ns ? a_ns : b_ns;
-}
-
 static bool is_judged(const Consumer *consumer) {
     if (!consumer->is_durable || !consumer->is_started || consumer->stub ||
         consumer_is_over(consumer))
@@ -75,7 +71,7 @@ static uint64_t delivery_time(const Consumer *consumer, const PendingEntry *entr
 static Reason judge_ready(const Judge *judge) {
     const Consumer *consumer = judge->consumer;
     const uint64_t paced_ns = consumer->pacing ? consumer->pacing->due_ns : 0;
-    const uint64_t since_ns = later(consumer->ready_ns, consumer->progress_ns);
+    const uint64_t since_ns = most(consumer->ready_ns, consumer->progress_ns);
 
     if (!consumer_has_ready(consumer))
         return (Reason){PROGRESS_IDLE};
@@ -84,7 +80,7 @@ static Reason judge_ready(const Judge *judge) {
     const bool may_be_busy = !judge->has_limit && consumer->acks &&
                              consumer->acks->pending.count > consumer->acks->queued;
     const bool is_asked = consumer->push ? push_is_active(consumer) : consumer->pull->count > 0;
-    return (Reason){is_asked ? PROGRESS_DELIVERING : PROGRESS_NO_WORKER, later(since_ns, paced_ns),
+    return (Reason){is_asked ? PROGRESS_DELIVERING : PROGRESS_NO_WORKER, most(since_ns, paced_ns),
                     judge->patience_ns +
                         (may_be_busy ? (uint64_t)consumer_ack_wait(consumer, 1) : 0)};
 }
@@ -109,7 +105,7 @@ static Reason judge_oldest(const Judge *judge) {
     if (has_delay)
         return (Reason){PROGRESS_DELAYED, consumer->progress_ns, UINT64_MAX};
     const uint64_t sent_ns = is_with_worker(entry) ? delivery_time(consumer, entry) : judge->now_ns;
-    return (Reason){PROGRESS_UNACKNOWLEDGED, later(consumer->progress_ns, sent_ns),
+    return (Reason){PROGRESS_UNACKNOWLEDGED, most(consumer->progress_ns, sent_ns),
                     judge->has_limit ? judge->patience_ns : UINT64_MAX};
 }
 
@@ -132,7 +128,7 @@ static Reason judge_given_up(const Judge *judge) {
     if (!judge->given_up)
         return (Reason){PROGRESS_IDLE};
     const uint64_t acked_ns = keeps_only_work(consumer) ? 0 : consumer->progress_ns;
-    return (Reason){PROGRESS_GAVE_UP, later(consumer->acks->given_up_ns, acked_ns),
+    return (Reason){PROGRESS_GAVE_UP, most(consumer->acks->given_up_ns, acked_ns),
                     judge->patience_ns};
 }
 
@@ -164,7 +160,7 @@ static AwaitedMessage describe_oldest(const Judge *judge) {
 
     return (AwaitedMessage){
         .seq = entry->sseq,
-        .ack_dseq = later(entry->dseq, judge->consumer->floor.dseq + 1),
+        .ack_dseq = most(entry->dseq, judge->consumer->floor.dseq + 1),
         .deliveries = entry->deliveries,
         .is_with_worker = is_with_worker(entry),
         .age_ns = minus_or_zero(judge->now_ns, delivery_time(judge->consumer, entry))};
