@@ -645,3 +645,10 @@ def a_form_is_stored_if_it_meets_its_policy(context):
                 more,
             )
         assert content(client, "b12", "k") == b"old"
+
+
+@test(servers=(1,))
+def a_wrong_signature_names_a_proxy_as_a_cause(context):
+    with context.start() as servers:
+        changed = servers.request("GET", "/b12/k", headers=servers.signed_headers("HEAD", "/b12/k"), key=None)
+        assert outcome(changed) == "SignatureDoesNotMatch" and b"no proxy changes the method" in changed.body, changed

@@ -623,3 +623,17 @@ def equal_chunks_are_stored_once_and_survive_a_kill(context):
         s3 = servers.client()
         assert (read(s3, "one", "b"), read(s3, "one", "small")) == (data, b"small")
         assert error_of(s3.get_object, Bucket="one", Key="a") == "NoSuchKey"
+
+
+@test(servers=(1,))
+def objects_have_no_annotations_to_list_or_copy(context):
+    with context.start() as servers:
+        s3 = servers.client()
+        s3.create_bucket(Bucket="one")
+        s3.put_object(Bucket="one", Key="a&b", Body=b"data")
+        for directive in "COPY", "EXCLUDE":
+            s3.copy_object(Bucket="one", Key=directive, CopySource="one/a&b", AnnotationDirective=directive)
+            assert read(s3, "one", directive) == b"data"
+        listed = s3.list_object_annotations(Bucket="one", Key="a&b", MaxAnnotationResults=5)
+        assert (listed["Annotations"], listed["AnnotationCount"], listed["Key"]) == ([], 0, "a&b")
+        assert error_of(s3.list_object_annotations, Bucket="one", Key="absent") == "NoSuchKey"

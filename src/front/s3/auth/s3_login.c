@@ -458,8 +458,13 @@ static Step check_signature(S3Login *login, KeyHolder *holder) {
         s3_add_error_detail(request, "CanonicalRequest", buf_slice(&texts.canonical_request));
     buf_done(&texts.string_to_sign);
     buf_done(&texts.canonical_request);
+    const char *why = fault.message ? fault.message : "the signature does not match";
+    if (fault.error == S3_SignatureDoesNotMatch && !fault.message &&
+        login->attempt.signature.place != SIGNED_IN_FORM)
+        fault.message = "The signature does not match. Check the secret key, and that no proxy "
+                        "changes the method, the path or a signed header, such as Host.";
     if (fault.error)
-        return refuse(login, fault, fault.message ? fault.message : "the signature does not match");
+        return refuse(login, fault, why);
     return STEP_DONE;
 }
 

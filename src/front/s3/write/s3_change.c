@@ -1,5 +1,7 @@
-/* The operations that touch only an object's description: DeleteObject, tags and the ACL. */
+/* The operations that touch only an object's description: DeleteObject, tags, annotations and the
+ * ACL. */
 #include "front/s3/read/s3_read.h"
+#include "front/s3/s3_xml.h"
 #include "front/s3/write/s3_attributes.h"
 #include "front/s3/write/s3_tags.h"
 #include "front/s3/write/write_private.h"
@@ -110,6 +112,25 @@ void s3_put_object_tagging(S3Request *request) {
 void s3_delete_object_tagging(S3Request *request) {
     if (s3_check_version_parameter(request))
         set_tags(request, MAY_DELETE_TAGS, (ObjectPairs){0}, 204);
+}
+
+/* ---- annotations, which no object has ---- */
+
+static void respond_no_annotations(S3Request *request, const ObjectInfo *info) {
+    Buf xml = {0};
+    buf_append_lit(&xml, "<ListObjectAnnotationsOutput" S3_XMLNS "><Annotations></Annotations>");
+    xml_add_text(&xml, "Bucket", request->bucket);
+    xml_add_text(&xml, "Key", request->key);
+    buf_append_lit(&xml, "<AnnotationCount>0</AnnotationCount></ListObjectAnnotationsOutput>");
+    s3_respond_xml(request, buf_slice(&xml));
+    buf_done(&xml);
+}
+
+void s3_list_object_annotations(S3Request *request) {
+    if (s3_parameter(request, LIT("annotationName")))
+        s3_refuse(request, LIT("GetObjectAnnotation"));
+    else if (s3_check_version_parameter(request))
+        find(request, MAY_READ, respond_no_annotations);
 }
 
 /* ---- the ACL ---- */

@@ -191,6 +191,15 @@ static bool read_directive(S3Request *request, Slice header, bool *out_replaces)
     return false;
 }
 
+/* No object has annotations, so both values give the same copy. */
+static bool check_annotation_directive(S3Request *request) {
+    const Slice *value = s3_header(request, LIT("x-amz-object-annotation-directive"));
+    if (!value || slice_equal(*value, LIT("COPY")) || slice_equal(*value, LIT("EXCLUDE")))
+        return true;
+    s3_refuse(request, LIT("An x-amz-object-annotation-directive other than COPY or EXCLUDE"));
+    return false;
+}
+
 static void on_end(S3Request *request) {
     Copy *copy = request->state;
     object_change_cancel(&copy->change);
@@ -207,6 +216,7 @@ void s3_copy_object(S3Request *request) {
     if (!s3_read_copy_source(request, &copy->source) ||
         !read_directive(request, LIT("x-amz-metadata-directive"), &copy->replaces_metadata) ||
         !read_directive(request, LIT("x-amz-tagging-directive"), &copy->replaces_tags) ||
+        !check_annotation_directive(request) ||
         !s3_read_attributes(request, request->headers, &asked->attributes) ||
         !s3_read_condition(request, &asked->condition) ||
         !s3_read_checksum_algorithm(request, &asked->checksum))

@@ -4,7 +4,8 @@
 
 #define COPY_HEADERS                                                                               \
     S3_ATTRIBUTE_HEADERS " x-amz-checksum-algorithm x-amz-metadata-directive "                     \
-                         "x-amz-tagging-directive x-amz-copy-source-if-*"
+                         "x-amz-tagging-directive x-amz-object-annotation-directive "              \
+                         "x-amz-copy-source-if-*"
 #define BYPASS_HEADER "x-amz-bypass-governance-retention"
 
 const S3Operation S3_WRITE_OPERATIONS[] = {
@@ -22,6 +23,8 @@ const S3Operation S3_WRITE_OPERATIONS[] = {
      .start = s3_put_object_tagging},
     {"DeleteObjectTagging", S3_DELETE, S3_OBJECT, "tagging", .parameters = "versionId",
      .start = s3_delete_object_tagging},
+    {"ListObjectAnnotations", S3_GET, S3_OBJECT, "annotation", .parameters = "versionId",
+     .start = s3_list_object_annotations},
     {"GetObjectAcl", S3_GET, S3_OBJECT, "acl", .parameters = "versionId",
      .start = s3_get_object_acl},
     {"PutObjectAcl", S3_PUT, S3_OBJECT, "acl", .parameters = "versionId", .headers = "x-amz-acl",

@@ -10,5 +10,6 @@ void s3_delete_objects(S3Request *request);
 void s3_get_object_tagging(S3Request *request);
 void s3_put_object_tagging(S3Request *request);
 void s3_delete_object_tagging(S3Request *request);
+void s3_list_object_annotations(S3Request *request);
 void s3_get_object_acl(S3Request *request);
 void s3_put_object_acl(S3Request *request);
