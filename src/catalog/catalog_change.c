@@ -329,6 +329,7 @@ void catalog_on_stream_create(ApiCall *call) {
         return;
     }
     Asset *existing = find_asset(call);
+    const int64_t asked_replicas = config->num_replicas;
     kept_config_complete(call, existing, config);
     if (!existing)
         (void)read_request_add_defaults(call, config);
@@ -343,6 +344,7 @@ void catalog_on_stream_create(ApiCall *call) {
         if (api_failed(error)) {
             catalog_refuse(call, error);
         } else {
+            kept_config_log_replicas(call, NULL, asked_replicas, config);
             facts.group = ++catalog->group_last;
             catalog_propose_create(call, &facts, config);
         }
@@ -457,8 +459,11 @@ void catalog_on_stream_update(ApiCall *call) {
         return;
     }
     Assignment next = {0};
+    const int64_t asked_replicas = config->num_replicas;
     kept_config_complete(call, asset, config);
     error = check_update(call, config, is_pedantic, asset);
+    if (!api_failed(error) && asset)
+        kept_config_log_replicas(call, asset, asked_replicas, config);
     const bool is_unchanged = !api_failed(error) && call->stage != API_IN_QUESTION &&
                               stream_config_is_identical(asset->config, config);
     if (!api_failed(error) && !is_unchanged && read_request_add_defaults(call, config))

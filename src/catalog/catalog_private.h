@@ -120,6 +120,7 @@ typedef struct Asset {
     uint32_t spared; /* the server whose last tenth the move must leave free; 0: none */
     TakenBack taken_back;
     bool is_new; /* an entry has created it since the start, so the store had no replica of it */
+    bool has_logged_replicas; /* this server has logged that an update got more than it asked for */
     /* While it is hidden (restore_report.h). */
     bool is_being_read;   /* this server takes its archive */
     ApiCall *verdict;     /* it has taken all: the call that waits; may be NULL */

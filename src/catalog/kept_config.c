@@ -86,6 +86,20 @@ void kept_config_complete(const ApiCall *call, const Asset *existing, StreamConf
     min_replicas_apply(call, existing, config);
 }
 
+void kept_config_log_replicas(const ApiCall *call, Asset *existing, int64_t asked,
+                              const StreamConfig *config) {
+    if (asked < 1 || asked >= config->num_replicas || (existing && existing->has_logged_replicas))
+        return;
+    if (existing)
+        existing->has_logged_replicas = true;
+    LOG_INFO("stream gets more replicas than asked for",
+             "account=%.*s stream=%.*s request=%s asked=%lld replicas=%lld next=\"if a tool such "
+             "as Terraform compares the two, let it ask for %lld\"",
+             SLICE_ARG(account_name(call->account)), SLICE_ARG(config->name),
+             existing ? "update" : "create", (long long)asked, (long long)config->num_replicas,
+             (long long)config->num_replicas);
+}
+
 void kept_config_complete_one(const ApiCall *call, const StreamConfig *old, StreamConfig *config) {
     const Slice key = bucket_change_key(call);
 

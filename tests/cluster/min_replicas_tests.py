@@ -59,6 +59,22 @@ def real_clients_open_their_raised_buckets_at_each_start(context):
 
 
 @test(only_ours=True)
+def the_log_says_that_a_request_got_more_replicas(context):
+    with healthy_cluster(context.binary, room=THREE) as cluster, cluster["n1"].wire() as wire:
+
+        def counts(words):
+            return [member.log_text().count(f"more replicas than asked for account=A stream={words}") for member in cluster]
+
+        for name, asked in ("SILENT", 0), ("RIGHT", 3), ("RAISED", 1):
+            assert replicas(wire, "CREATE", name, asked) == 3
+        for _ in range(4):  # so that some server sees two
+            assert replicas(wire, "UPDATE", "RAISED", 1) == 3
+        configure(wire, "CREATE", "LAST", 1)
+        until(lambda: all(any(counts(words)) for words in ("RAISED request=create asked=1 replicas=3", "RAISED request=update", "LAST")), "the lines")
+        assert max(counts("RAISED request=update")) == 1 and not any(counts("SILENT") + counts("RIGHT"))
+
+
+@test(only_ours=True)
 def min_replicas_holds_for_each_kind_of_new_stream(context):
     with Server(context.binary, jetstream=THREE) as alone, Wire(alone.port) as wire:
         messages = create_filled(wire, "SAVED", 1)
