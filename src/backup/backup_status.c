@@ -176,7 +176,11 @@ void backup_status_add_findings(const BackupStatus *status, OwnCheck *check) {
                                    ? "the last backup failed: "
                                    : "",
                                SLICE_ARG(buf_slice(&status->last_error))),
-                      LIT("Remove the cause, then run `holdwater backup --cluster`."));
+                      slice_starts_with(buf_slice(&status->target), LIT("s3://"))
+                          ? LIT("Remove the cause, then run `holdwater backup --cluster`. If the "
+                                "service's login has changed, `holdwater init --rotate backup "
+                                "--out DIR` puts the new one into the files that `init` wrote.")
+                          : LIT("Remove the cause, then run `holdwater backup --cluster`."));
     if (is_overdue(status))
         own_check_add(check, FINDING_BACKUP_OVERDUE,
                       LIT("the backup is overdue, as none was completed within two intervals"),

@@ -2,6 +2,13 @@
 # init/: `holdwater init`, which writes the files of a new cluster.
 # removal/: finds the last removal of a stream's data in the log of the backups.
 command_deps = [backup_dep, takeover_dep]
+# The bytes of the script, as numbers for an array.
+deploy_script = custom_target(
+  input: 'init/deploy.sh',
+  output: 'deploy_script.inc',
+  command: ['sh', '-c', 'od -An -v -tu1 "$0" | sed "s/[0-9][0-9]*/&,/g"', '@INPUT@'],
+  capture: true,
+)
 command_lib = static_library(
   'command',
   'client_command.c',
@@ -26,7 +33,11 @@ command_lib = static_library(
   'work_dir.c',
   'init/arguments.c',
   'init/authority.c',
+  'init/backup_login.c',
+  'init/check.c',
   'init/common_conf.c',
+  'init/conf_text.c',
+  'init/deploy_script.c',
   'init/files.c',
   'init/folder.c',
   'init/init_command.c',
@@ -38,6 +49,7 @@ command_lib = static_library(
   'removal/log_rewind.c',
   'removal/removal_runs.c',
   'removal/removal_search.c',
+  deploy_script,
   include_directories: inc,
   dependencies: command_deps,
 )

@@ -402,6 +402,17 @@ static void read_row(OptionsReader *reader, const Directive *row, const ConfValu
     }
 }
 
+/* listen sets both the host and the port, so it undoes those that stand before it. */
+static void note_overruled(OptionsReader *reader, const ConfValue *map, const ConfValue *listen) {
+    for (const ConfValue *one = map->list.first; one != listen; one = one->next)
+        if ((key_is(one, "host") || key_is(one, "net") || key_is(one, "port")) && !one->was_used)
+            buf_printf(&reader->options->oddities,
+                       "%.*s:%u:%u: \"%.*s\" has no effect, since \"listen\" at %.*s:%u:%u comes "
+                       "later\n",
+                       SLICE_ARG(one->file), one->line, one->column, SLICE_ARG(one->key),
+                       SLICE_ARG(listen->file), listen->line, listen->column);
+}
+
 void directives_read(OptionsReader *reader, DirectiveTable table, const ConfValue *map,
                      void *target) {
     if (!reader_want(reader, map, CONF_MAP))
@@ -412,6 +423,8 @@ void directives_read(OptionsReader *reader, DirectiveTable table, const ConfValu
             reader_fail_unknown(reader, value, table);
         else
             read_row(reader, row, map, value, target);
+        if (row != NULL && key_is(value, "listen"))
+            note_overruled(reader, map, value);
     }
 }
 

@@ -22,6 +22,7 @@ typedef struct OptionsReader {
     size_t account;            /* whose block is being read */
     LeafRemoteOptions *remote; /* that is being read, or NULL */
     const ConfValue *authorization_at;
+    bool is_for_other_host; /* its certificates are not here */
 } OptionsReader;
 
 typedef enum DirectiveKind {

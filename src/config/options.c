@@ -18,6 +18,7 @@
 #include "config/directive.h"
 #include "config/feature_flags.h"
 #include "config/import_grants.h"
+#include "config/options_elsewhere.h"
 #include "io/disk.h"
 #include "io/process.h"
 #include "io/thread.h"
@@ -332,14 +333,15 @@ static Status parse_conf(Options *options, Slice file_name, Slice text, const Co
     return OK;
 }
 
-/* source NULL: there is no file. */
+/* reader has only its source and its buffers yet. Without a source there is no file. */
 static Status build(const CommandLine *line, const TextList *known, Slice file_name, Slice text,
-                    const ConfSource *source, Buf *errors, Buf *warnings, Options **out_options) {
-    Options *options = options_new();
-    OptionsReader reader = {
-        .options = options, .source = source, .errors = errors, .warnings = warnings};
+                    OptionsReader reader, Options **out_options) {
+    Options *options = reader.options = options_new();
+    const ConfSource *source = reader.source;
+    Buf *errors = reader.errors;
     size_t errors_before = errors->len;
-    Status status = source ? parse_conf(options, file_name, text, source, errors, warnings) : OK;
+    Status status =
+        source ? parse_conf(options, file_name, text, source, errors, reader.warnings) : OK;
 
     if (status == OK) {
         reader_operators(&reader);
@@ -400,7 +402,17 @@ void options_write_ignored(const Options *options, Buf *out) {
 Status options_parse(const CommandLine *line, const TextList *known, Slice file_name, Slice text,
                      const ConfSource *source, Buf *out_errors, Buf *out_warnings,
                      Options **out_options) {
-    return build(line, known, file_name, text, source, out_errors, out_warnings, out_options);
+    const OptionsReader reader = {.source = source, .errors = out_errors, .warnings = out_warnings};
+    return build(line, known, file_name, text, reader, out_options);
+}
+
+Status options_parse_for_other_host(Slice file_name, Slice text, const ConfSource *source,
+                                    Buf *out_errors, Buf *out_warnings, Options **out_options) {
+    const OptionsReader reader = {.source = source,
+                                  .errors = out_errors,
+                                  .warnings = out_warnings,
+                                  .is_for_other_host = true};
+    return build(NULL, NULL, file_name, text, reader, out_options);
 }
 
 Status options_load(const CommandLine *line, const TextList *known, Buf *out_errors,
@@ -409,15 +421,15 @@ Status options_load(const CommandLine *line, const TextList *known, Buf *out_err
     Buf text = {0};
 
     if (line->config_file.len == 0)
-        return build(line, known, (Slice){0}, (Slice){0}, NULL, out_errors, out_warnings,
-                     out_options);
+        return options_parse(line, known, (Slice){0}, (Slice){0}, NULL, out_errors, out_warnings,
+                             out_options);
     char *path = slice_to_text(line->config_file);
     Status status = read_file(&source, path, &text, out_errors);
     if (status != OK)
         buf_append_char(out_errors, '\n');
     else
-        status = build(line, known, line->config_file, buf_slice(&text), &source, out_errors,
-                       out_warnings, out_options);
+        status = options_parse(line, known, line->config_file, buf_slice(&text), &source,
+                               out_errors, out_warnings, out_options);
     mem_free(path);
     if (text.len)
         explicit_bzero(text.ptr, text.len);

@@ -349,7 +349,7 @@ static void options_read_tls(OptionsReader *reader, const ConfValue *value, TlsU
     block.options.only_accepts = use == TLS_ACCEPTS;
     tls_context_unref(out->context);
     *out = block.options;
-    if (tls_context_new(out, &why, &out->context) != OK)
+    if (!reader->is_for_other_host && tls_context_new(out, &why, &out->context) != OK)
         reader_fail(reader, value, "error parsing X509 certificate/key pair: %s", buf_text(&why));
     buf_done(&why);
 }

@@ -5,6 +5,7 @@
 #include "proto/conf_clean.h"
 #include "proto/conf_password.h"
 #include "proto/conf_scan.h"
+#include "proto/conf_span.h"
 
 /* The maps that enclose what is being parsed: where variables are looked up. */
 typedef struct Scope {
@@ -18,11 +19,19 @@ typedef struct Pending {
     const struct Pending *outer;
 } Pending;
 
+/* The option that conf_span_find looks for. */
+typedef struct Wanted {
+    const ConfValue *option;
+    const char *text;
+    ConfSpan span;
+} Wanted;
+
 typedef struct Parser {
     ConfScan scan;
     const ConfSource *source;
     const Scope *scope;
     const Pending *pending;
+    Wanted *wanted; /* NULL: none */
     unsigned depth, include_depth;
 } Parser;
 
@@ -107,6 +116,20 @@ Status conf_parse(Slice file_name, Slice text, const ConfSource *source, Buf *ou
     }
     *out_conf = parser.scan.conf;
     return OK;
+}
+
+ConfSpan conf_span_find(Slice text, const ConfSource *source, const ConfValue *option) {
+    Buf error = {0};
+    Wanted wanted = {.option = option};
+    Parser parser = {
+        .scan = {.conf = conf_new(), .error = &error}, .source = source, .wanted = &wanted};
+    const Slice kept = arena_copy(parser.scan.conf->arena, text);
+
+    wanted.text = kept.ptr;
+    (void)parse_kept(&parser, option->file, kept, parser.scan.conf->root);
+    conf_free(parser.scan.conf);
+    buf_done(&error);
+    return wanted.span;
 }
 
 static bool is_comment(const ConfScan *scan) {
@@ -333,8 +356,21 @@ static bool explain_rest(ConfScan *scan, const ConfValue *value) {
     return false;
 }
 
+/* The scan stands behind value. */
+static void note_span(const Parser *parser, const ConfValue *value, const char *key_at,
+                      const char *value_at) {
+    Wanted *wanted = parser->wanted;
+
+    if (wanted && !parser->include_depth && !parser->pending &&
+        value->line == wanted->option->line && value->column == wanted->option->column)
+        wanted->span =
+            (ConfSpan){(size_t)(key_at - wanted->text), (size_t)(value_at - wanted->text),
+                       (size_t)(parser->scan.at - wanted->text)};
+}
+
 static bool parse_item(Parser *parser, ConfValue *map, Ending ending) {
     ConfScan *scan = &parser->scan;
+    const char *key_at = scan->at;
     unsigned line = scan->line, column = scan_column(scan);
     Slice key;
     bool is_include;
@@ -359,6 +395,7 @@ static bool parse_item(Parser *parser, ConfValue *map, Ending ending) {
     }
     if (ending == ENDING_MAP && scan_peek(scan) == ',')
         return scan_fail(scan, "Unexpected map value terminator ','.");
+    const char *value_at = scan->at;
     if (!parse_value(parser, &value))
         return false;
     value->key = key;
@@ -366,6 +403,7 @@ static bool parse_item(Parser *parser, ConfValue *map, Ending ending) {
     value->file = scan->file;
     value->line = line;
     value->column = column;
+    note_span(parser, value, key_at, value_at);
     conf_map_put(scan->conf, map, value);
     return check_size(parser, map) && (parse_item_end(parser, ending) || explain_rest(scan, value));
 }

@@ -99,12 +99,17 @@ def hosts_and_regions_come_and_go_and_bad_changes_write_nothing(context):
         "--remove-host=x": "not among",
         "--remove-host=a,b,c,d,e,f": "must remain",
         "--rotate=store": "some of",
+        "--replace-host=a": "--with",
+        "--replace-host=a --with=a": "needs no new files",
+        "--replace-host=a --with=b": "twice",
+        "--replace-host=a --with=x,y": "one host at a time",
+        "--replace-host=x --with=y": "not among",
         "--renew --days=3651": "1 to 3650",
         "--renew --other-names=a,URI:b": "not a host name",
     }
     with Folder(context) as folder:
         folder.init("--hosts=a,b,c", "--name=east", "--server-names=n1,n2,n3")
-        assert "systemctl restart" in folder.init("--add-region=west", "--hosts=d,e,f")
+        assert "restarts the running servers" in folder.init("--add-region=west", "--hosts=d,e,f")
         before = folder.files()
         for words, answer in refusals.items():
             assert answer in folder.init(*words.split(), code=2), words
@@ -169,13 +174,29 @@ def the_files_of_release_0_4_count_as_unedited(context):
 
 
 @test()
+def the_files_of_release_0_5_count_as_unedited_and_get_the_script(context):
+    released = json.loads(Path(__file__).with_name("init_0.5.0.json").read_text())
+    for action in "--renew", "--update", "--rotate=all,backup", "--add-host=d":
+        with Folder(context) as folder:
+            folder.init("--hosts=a,b,c")  # for its certificates
+            (folder.path / "out/operator/deploy.sh").unlink()
+            for name, text in released.items():
+                (folder.path / "out" / name).write_text(text)
+            said = folder.init(action, **login("new"))
+            assert "edited" not in said and "changed in" not in said and "sh out/operator/deploy.sh" in said
+            assert "--package FILE" in folder.run("sh", "out/operator/deploy.sh", "--help")
+            assert bool(holders(folder, "old-backup-secret")) != ("backup" in action)
+            assert_valid(folder)
+
+
+@test()
 def one_edit_reaches_all_hosts_and_those_that_are_added_later(context):
     with Folder(context) as folder:
         folder.init("--hosts=a,b,c")
         text = OFFSITE + "buckets: [uploads]\nwebsocket { port: 8443, tls: $CERTIFICATES }\n"
         for encoding in "utf-16", "utf-8-sig", "utf-8":
             write_common(folder, text.replace("\n", "\r\n"), encoding)
-            assert "holdwater.conf common.conf" in folder.init("--update")
+            assert "sh out/operator/deploy.sh" in folder.init("--update")
             assert_valid(folder)
         leaked = settings(folder)["monitor_token"]
         write_common(folder, text + f"# The token is {leaked}\n")
@@ -186,9 +207,10 @@ def one_edit_reaches_all_hosts_and_those_that_are_added_later(context):
         assert_valid(folder)
 
         write_common(folder, 'backup { to: "/mnt/backups" }')
-        assert "ReadWritePaths=-/mnt/backups" in folder.init("--update")
-        assert "ReadWritePaths" not in folder.init("--update")
-        assert "ReadWritePaths=-/mnt/backups" in folder.init("--add-host=h", "--region=west")
+        assert "also restarts" in folder.init("--update")
+        assert "also restarts" not in folder.init("--update")
+        folder.init("--add-host=h", "--region=west")
+        assert holders(folder, "ReadWritePaths=-/mnt/backups") == {"out/operator/deploy.sh"}
         write_common(folder, "")
         folder.init("--update")
         assert len(holders(folder, 'to: "/var/backups/holdwater"')) == 8
@@ -200,7 +222,18 @@ def one_edit_reaches_all_hosts_and_those_that_are_added_later(context):
 def a_common_file_that_would_not_work_changes_nothing(context):
     refusals = {
         "\nbuckets: [a": "common.conf:2",
-        "\nJetStream { max_file_store: 1GB }": 'common.conf:2: each host\'s holdwater.conf has "JetStream"',
+        "\nJetStream { store: /srv }": 'common.conf:2: each host\'s holdwater.conf has "store_dir"',
+        "accounts {\n APP { jetstream: off } }": 'common.conf:2: each host\'s holdwater.conf has "APP"',
+        "jetstream { dedup: false }\njetstream { scrub: off }": 'common.conf:2: the file has two "jetstream" blocks',
+        "jetstream: off": 'has "jetstream"',
+        "port: 4333": 'common.conf:1: each host\'s holdwater.conf has "listen"',
+        "Net: 10.0.0.1": 'has "listen"',
+        "https_port: 8443": 'has "https"',
+        "\nmax_paylod: 2MB": 'out/operator/common.conf:2:1: unknown field "max_paylod"',
+        "max_paylod: $SIZE": "unknown field",
+        "\njetstream {\n  max_cluster_levl: 12 }": 'out/operator/common.conf:3:3: unknown field "max_cluster_levl"',
+        "ping_interval: 5": "should be converted to a duration",
+        "http_port: 8080": "a start would fail",
         "backup { every: 1h }": 'needs "to"',
         'backup { to: "/mnt/$(id)" }': "absolute path",
         'backup { to: "/var/lib/holdwater/b" }': "outside",
@@ -217,6 +250,92 @@ def a_common_file_that_would_not_work_changes_nothing(context):
         assert "only a copy" in folder.init("--update", code=2) and holders(folder, "MINE")
         (folder.path / "out/operator/common.conf").unlink()
         assert "cannot read out/operator/common.conf" in folder.init("--add-host=d", code=2)
+
+
+@test()
+def a_common_file_adds_to_the_blocks_of_init(context):
+    blocks = 'LEVEL: 12\naccounts { SHOP { users: [{ user: shop, password: "}" }] } }, max_payload: 2MB\nJetStream {\n  max_cluster_level: $LEVEL # }\n}\n'
+    with Folder(context) as folder:
+        folder.init("--hosts=a,b,c")
+        write_common(folder, blocks.replace("\n", "\r\n"), "utf-8-sig")
+        said = folder.init("--update") + folder.init("--rotate=all") + folder.init("--add-host=d")
+        assert "edited" not in said and "Warning" not in said
+        for text, copy in ("max_cluster_level", "common-jetstream"), ("SHOP", "common-accounts"), ("max_payload", "common"):
+            assert holders(folder, text) == {"out/operator/common.conf", *(f"out/{host}/{copy}.conf" for host in "abcd")}
+            assert len(holders(folder, f'"{copy}.conf"')) == 4
+        assert_valid(folder)
+        edit(folder, "b/common-accounts.conf", "SHOP", "MINE")
+        assert "only a copy" in folder.init("--update", code=2)
+        (folder.path / "out/b/common-accounts.conf").unlink()
+        write_common(folder, "")
+        folder.init("--update")
+        assert not holders(folder, "max_cluster_level") and "out/b/common-jetstream.conf" in folder.files()
+        assert_valid(folder)
+
+
+@test()
+def init_warns_of_what_it_cannot_judge_and_of_what_is_odd(context):
+    with Folder(context) as folder:
+        said = folder.init("--hosts=a,b,c", "--backup-keep=3m")
+        assert "3m means minutes" in said and said.count('"keep" is shorter than "every"') == 1, said
+        for text in "max_payload: $SIZE", 'include "/etc/only-there.conf"\nONLY_THERE: 1':
+            write_common(folder, text)
+            assert folder.init("--update").count("the host's own variables and files") == 1
+        write_common(folder, 'websocket { port: 8443, tls { cert_file: "/etc/there.pem", key_file: "/etc/there.key" } }')
+        assert "own variables" not in folder.init("--update")
+        edit(folder, "c/holdwater.conf", "console: on", "consol: on")
+        assert "out/c/holdwater.conf" in folder.init("--update", code=2)
+
+
+@test()
+def a_port_that_listen_overrules_gets_a_warning(context):
+    with Folder(context) as folder:
+        for text, warns in ('port: 1\nlisten: "127.0.0.1:2"', True), ('listen: "127.0.0.1:2"\nport: 1', False):
+            (folder.path / "conf").write_text(text)
+            assert ('conf:1:1: "port" has no effect' in folder.run(context.binary, "-t", "--strict", "-c", "conf")) == warns
+
+
+def login(name):
+    return {"AWS_ACCESS_KEY_ID": f"{name}-id", "AWS_SECRET_ACCESS_KEY": f'{name}-secret"$\\'}
+
+
+@test()
+def the_backup_login_changes_wherever_it_is(context):
+    def confs(hosts, name="holdwater"):
+        return {f"out/{host}/{name}.conf" for host in hosts}
+
+    with Folder(context) as folder:
+        folder.init("--hosts=a,b,c", "--backup-to=s3://b12", **login("first"))
+        edit(folder, "b/holdwater.conf", "console: on", "console: off")
+        folder.init("--add-host=d")
+        folder.init("--rotate=all", **login("second"))
+        before = folder.files()
+        assert not holders(folder, "second-") and "AWS_ACCESS_KEY_ID" in folder.init("--rotate=backup", code=2)
+        assert "login of this cluster" in folder.init("--rotate=backup", code=2, NATS_USER="web-id", **login("web"))
+        assert folder.files() == before
+        assert "second-" not in folder.init("--rotate=backup", **login("second"))
+        assert not holders(folder, "first-") and "console: off" in folder.files()["out/b/holdwater.conf"]
+        assert holders(folder, r'"second-secret\"$\\"') == confs("abcd") | {"out/b/holdwater.conf.new", "out/operator/init.json"}
+        assert_valid(folder)
+
+        write_common(folder, "backup {\r\n  Secret_Key = 'old' # mine\r\n  to: \"s3://offsite\", access_key: $ID }\r\n")
+        folder.init("--rotate=backup,app", **login("third"))
+        assert holders(folder, "third-secret") >= confs([*"abcd", "operator"], "common") and not holders(folder, "$ID")
+        assert settings(folder)["backup_access_key"] == "second-id" and holders(folder, "# mine")
+        write_common(folder, 'backup { to: "/mnt/backups" }')
+        assert "need no login" in folder.init("--rotate=backup", code=2, **login("fourth"))
+
+
+@test()
+def a_new_host_gets_the_backup_login_that_was_changed_by_hand(context):
+    with Folder(context) as folder:
+        folder.init("--hosts=a,b,c", "--backup-to=s3://b12", **login("first"))
+        for host in "abc":
+            edit(folder, f"{host}/holdwater.conf", "first-secret", "by-hand")
+        said = folder.init("--replace-host=c", "--with=d")
+        assert "backup login was changed" in said and "peer-remove c" in said and "evacuate" not in said
+        assert holders(folder, "first-secret") == {"out/operator/init.json"} and settings(folder)["hosts"] == ["a", "b", "d"]
+        assert holders(folder, "by-hand") > {"out/d/holdwater.conf", "out/a/holdwater.conf.new"}
 
 
 class Hosts(contextlib.ExitStack):

@@ -109,7 +109,7 @@ def restart_with(stores, cluster, runbook):
         if kind != "intact":
             wipe(member)
         if kind == "restored":
-            runbook.run_on(member, "Restore the cluster")
+            runbook.restore(member)
         member.start()
     return messages
 

@@ -84,9 +84,9 @@ printf '[Unit]\nWants=slow.service\nAfter=slow.service\n[Mount]\nWhat=/check/dis
 mkdir disk
 systemctl start "$mount_unit"
 holdwater init --hosts n1.test --out cluster --store-dir /srv/store --backup-to /mnt/slow-disk/backups >steps
-ssh() { sh -c "$2"; }
-sed -n '/^    for host/,/^    done/{s/sudo //g;p}' steps >steps.sh
-. ./steps.sh
+printf '#!/bin/sh\nexec sh -c "$2"\n' | install -D /dev/stdin tools/ssh
+printf '#!/bin/sh\nexec "$@"\n' | install /dev/stdin tools/sudo
+PATH=$PWD/tools:$PATH sh -c "$(grep '^    sh ' steps)"
 . cluster/operator/env.sh
 [ -z "$(systemd-analyze verify --man=no holdwater.service 2>&1)" ]
 systemctl stop holdwater "$mount_unit"

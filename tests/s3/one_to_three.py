@@ -46,6 +46,7 @@ async def find_everything():
 
 def follow_page(operator):
     operator.run(operator.sections["Install"][0].replace("apt-get install -y", "dpkg -i"))  # which is faster
+    operator.run(f"ssh {HOSTS[0]} 'cat >holdwater.deb && dpkg -i holdwater.deb' <holdwater_*.deb")
     pid = (HOMES / HOSTS[0] / "service.pid").read_text().strip()  # the package's server listens on its host's loopback
     program = "import asyncio, one_to_three; asyncio.run(one_to_three.fill())"
     subprocess.run(["nsenter", "--net", "-t", pid, sys.executable, "-Bc", program], cwd=Path(__file__).parent, check=True)

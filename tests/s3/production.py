@@ -61,12 +61,6 @@ class Operator:
         code = self.sections[section].pop(0)
         return self.run(f"{{\n{code}}} <<<{answer}" if answer else code, "new-shell")
 
-    def follow_with_next_steps(self, section, since=""):
-        """Also runs the commands that init prints, from that text on."""
-        said = self.follow(section)
-        assert since in said, said
-        self.run("\n".join(re.findall("(?m)^    .*", said[said.index(since) :])), "new-shell")
-
     def wait_for_health(self):
         self.run("until holdwater status; do sleep 1; done")
 
@@ -112,6 +106,7 @@ def check_wrong_backup_secret(operator):
     edit = "ssh n1.example 'sed -i s/{}/{}/ /etc/holdwater/holdwater.conf && systemctl reload holdwater'\n"
     said = operator.run(edit.format("backup-secret", "wrong-secret") + "while holdwater backup --cluster; do sleep 0.1; done")
     assert "n1.example: NOT backed up" in said, said
+    until(lambda: "init --rotate backup" in " ".join(operator.run("holdwater status || true").split()), "advice that names the command")
     operator.run(edit.format("wrong-secret", "backup-secret") + "until holdwater backup --cluster; do sleep 0.1; done")
 
 
@@ -203,7 +198,7 @@ async def renew(operator):
         return [float(re.search(r"(?m)^holdwater_certificate_not_after_seconds\S* (.*)", page)[1]) for page in scrape("/metrics")]
 
     client, before = await connect(allow_reconnect=False), max(expiries())
-    operator.follow_with_next_steps("Renew the certificates")
+    operator.follow("Renew the certificates")
     until(lambda: min(expiries()) > before, expiries)
     for host in HOSTS[:3]:
         new = (HOME / "cluster" / host / "server.pem").read_text()
@@ -230,14 +225,18 @@ def restore(operator):
 
 
 def change_settings(operator):
-    operator.follow_with_next_steps("Change a setting")
+    operator.follow("Change a setting")
     until(lambda: "sessions" in operator.run("nats kv ls || true"), "the declared bucket")
     operator.follow("Change a bucket")
     operator.run("nats kv add config --history 10")  # as production.md created it
     assert json.loads(operator.run("nats stream info KV_config --json"))["config"]["max_bytes"] == 100 << 20
-    operator.follow_with_next_steps("Move the backups")
+    operator.follow("Move the backups")
     until(lambda: operator.run("holdwater backup --cluster || true").count("backed up to s3://offsite/") == 3, "the new target")
     assert operator.follow("Move the backups").count("backed up to s3://offsite/") == 3
+    operator.follow("Change the backup login")
+    operator.run("for host in $hosts; do ssh $host grep -q new-secret /etc/holdwater/common.conf; done")
+    operator.run("until holdwater backup --cluster; do sleep 0.1; done")
+    assert operator.follow("Change the backup login").count("backed up to s3://offsite/") == 3
 
 
 def upgrade(operator):
@@ -253,6 +252,7 @@ def upgrade(operator):
         pack 99 holdwater_99.deb
         rm -r tree old.deb""")
     before = {host: pid_of(host) for host in HOSTS[:3]}
+    operator.follow("Upgrade")
     operator.follow("Upgrade")
     for host, pid in before.items():
         assert operator.run(f"ssh {host} dpkg-query -W holdwater").split() == ["holdwater", "99"] and pid_of(host) != pid
@@ -272,7 +272,7 @@ def replicas_by_server(operator):
 
 
 def change_hosts(operator):
-    operator.follow_with_next_steps("Add a host")
+    operator.follow("Add a host")
     until(lambda: all(json.loads(page).get("meta_cluster", {}).get("cluster_size") == 5 for page in scrape("/jsz")), "five servers")
     operator.wait_for_health()
     assert operator.run("holdwater backup --cluster").count("backed up to s3://offsite/") == 5
@@ -281,7 +281,7 @@ def change_hosts(operator):
     assert all(before[host] for host in HOSTS), before
 
     assert "Done: n1.example has no replicas" in operator.follow("Retire a host", answer="yes")
-    operator.follow_with_next_steps("Retire a host", since="Copy the changed files")
+    operator.follow("Retire a host")
     after = replicas_by_server(operator)
     assert sorted(after) == HOSTS[1:] and sum(after.values()) == sum(before.values()), after
     assert not (HOMES / HOSTS[0] / "service.pid").exists() and "hello" in operator.run("nats kv get config greeting")
@@ -291,7 +291,7 @@ def change_hosts(operator):
 def follow_pages(operator):
     operator.run("""ssh n3.example 'mkdir -p /var/lib/holdwater && mount -t tmpfs tmpfs /var/lib/holdwater'""")
     operator.follow("Install")
-    assert all(map(pid_of, HOSTS[:3])) and not (HOME / "service.log").exists()
+    assert not (HOME / "service.log").exists()
     operator.follow("Write the files")
     assert operator.follow("Start").count("backed up to s3://") == 3
     operator.run(". cluster/operator/env.sh")
@@ -305,7 +305,7 @@ def follow_pages(operator):
     change_settings(operator)
     restart(operator)
     asyncio.run(renew(operator))
-    operator.follow_with_next_steps("Change the secrets")
+    operator.follow("Change the secrets")
     operator.wait_for_health()
     assert "photos" in operator.run("aws --endpoint-url https://n1.example:9000 s3 ls")
     upgrade(operator)
@@ -316,7 +316,8 @@ def follow_pages(operator):
 def main(binary, folder):
     machines = Machines([*HOSTS, "laptop"], f"{folder}/ca.pem", outside="s3.example")
     shutil.copy(next(Path(folder).glob("*.deb")), HOME)
-    target = f"""s3 {{ listen: "s3.example:443", keys: [{{ id: backup, secret: backup-secret }}]
+    target = f"""s3 {{ listen: "s3.example:443"
+        keys: [{{ id: backup, secret: backup-secret }}, {{ id: backup2, secret: new-secret }}]
         tls {{ cert_file: "{folder}/s3.pem", key_file: "{folder}/s3.key" }} }}"""
     (HOMES / "s3.example").mkdir()
     with Server(binary, target, directory=HOMES / "s3.example"):

@@ -12,6 +12,7 @@ from machines import HOMES, Machines
 from production import HOME, HOSTS, PROFILE, s3_client
 
 AS_BACKUP_ADMINISTRATOR = "export AWS_ACCESS_KEY_ID=backup AWS_SECRET_ACCESS_KEY=backup-secret AWS_CA_BUNDLE=/etc/ssl/certs/ca-certificates.crt"
+# The hosts get their files as the manual of 0.5.0 says, so the script finds hosts that it has not set up.
 SET_UP = """
 hosts="n1.example n2.example n3.example"
 systemctl mask holdwater
@@ -37,9 +38,9 @@ class Operator:
     def run(self, script):
         return self.machines.run("laptop", f"export {' '.join(PROFILE.split())}\n{script}")
 
-    def follow(self, section, *blocks, until=None):
-        """Its first block, and these. until: the line before which to stop."""
-        script = "".join(commands_by_section()[section][at] for at in (0, *blocks))
+    def follow(self, section, until=None):
+        """Its first block. until: the line before which to stop."""
+        script = commands_by_section()[section][0]
         return self.run(script.partition(until)[0] if until else script)
 
     def lose_host(self, host):
@@ -96,7 +97,7 @@ def follow_pages(operator):
     operator.check()
 
     operator.lose_host("n3.example")
-    said = operator.follow("Under another name", 1)
+    said = operator.follow("Under another name")
     assert is_healthy(said), said
     operator.check([*HOSTS[:2], "n4.example"])
     assert "the drill has passed" in operator.follow("Check the backups")

@@ -62,16 +62,38 @@ static Status read_aws_variables(InitSettings *settings, Buf *error) {
     return OK;
 }
 
+Status init_arguments_read_backup_login(Buf *error, Slice *out_access_key, Slice *out_secret_key) {
+    InitSettings read = {0};
+
+    if (read_aws_variables(&read, error) != OK)
+        return ERR_SYNTAX;
+    const Slice id = slice_trim(read.backup_access_key),
+                secret = slice_trim(read.backup_secret_key);
+    if (!id.len || !secret.len)
+        return init_fail(error, "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to the new login "
+                                "of the backup service. env.sh clears them");
+    /* The file of an access key sets both pairs of variables. */
+    if (slice_equal(id, LIT(INIT_S3_KEY_ID)) || slice_equal(id, slice_of_text(getenv("NATS_USER"))))
+        return init_fail(error, "AWS_ACCESS_KEY_ID is also a login of this cluster. Set it and "
+                                "AWS_SECRET_ACCESS_KEY to the login of the backup service");
+    *out_access_key = id;
+    *out_secret_key = secret;
+    return OK;
+}
+
 static void trim_slashes(Slice *path) {
     while (path->len > 1 && path->ptr[path->len - 1] == '/')
         path->len--;
 }
 
 static InitAction action_of(const Arguments *given) {
-    static const char *const flags[INIT_ACTIONS] = {
-        [INIT_ADD_HOST] = "add-host",     [INIT_REMOVE_HOST] = "remove-host",
-        [INIT_ADD_REGION] = "add-region", [INIT_ROTATE] = "rotate",
-        [INIT_RENEW] = "renew",           [INIT_UPDATE] = "update"};
+    static const char *const flags[INIT_ACTIONS] = {[INIT_ADD_HOST] = "add-host",
+                                                    [INIT_REMOVE_HOST] = "remove-host",
+                                                    [INIT_ADD_REGION] = "add-region",
+                                                    [INIT_ROTATE] = "rotate",
+                                                    [INIT_RENEW] = "renew",
+                                                    [INIT_UPDATE] = "update",
+                                                    [INIT_REPLACE_HOST] = "replace-host"};
 
     for (InitAction action = INIT_ADD_HOST; action < INIT_ACTIONS; action++)
         if (flag_is_given(given, flags[action]))
@@ -84,8 +106,11 @@ Status init_arguments_read(const Arguments *given, Buf *error, InitArguments *ou
     InitArguments read = {
         .action = action,
         .out = flag_slice(given, "out"),
-        .hosts = text_or(given, "hosts",
-                         flag_text(given, action == INIT_ADD_HOST ? "add-host" : "remove-host")),
+        .hosts = flag_slice(given, action == INIT_ADD_HOST       ? "add-host"
+                                   : action == INIT_REMOVE_HOST  ? "remove-host"
+                                   : action == INIT_REPLACE_HOST ? "with"
+                                                                 : "hosts"),
+        .old_host = flag_slice(given, "replace-host"),
         .region = text_or(given, "region", flag_text(given, "add-region")),
         .secrets = flag_slice(given, "rotate"),
         .backup_ca_file = flag_slice(given, "backup-ca"),

@@ -1,9 +1,8 @@
 #include "command/init/files.h"
 
+#include "command/init/deploy_script.h"
 #include "command/init/templates.h"
 #include "io/path_check.h"
-
-#define CONFIG "holdwater.conf"
 
 Status init_put_certificate(Init *init, Slice host) {
     InitFolder *folder = &init->folder;
@@ -76,12 +75,28 @@ static Status note_edited_secret(Init *init, const char *path, Slice config, Ini
     return OK;
 }
 
+static void note_edited_backup_login(Init *init, const char *path, Slice config) {
+    const InitSettings *before = &init->before;
+    const BackupLogin found = init_backup_login_find(config, init->arena);
+    const BackupLogin known =
+        init_backup_login_quote(before->backup_access_key, before->backup_secret_key, init->arena);
+
+    if (init->rotated & BACKUP_LOGIN || init->edited_backup_login.access_key.len ||
+        !before->backup_access_key.len || !found.access_key.len ||
+        init_backup_login_equal(found, known))
+        return;
+    init->edited_backup_login = found;
+    buf_printf(&init->report,
+               "The backup login was changed in %s. Any new file has the changed one.\n", path);
+}
+
 Status init_read_edited_secrets(Init *init) {
     for (size_t i = 0; i < init->before.host_count; i++) {
-        const char *path = init_folder_path(&init->folder, init->before.hosts[i], CONFIG);
+        const char *path = init_folder_path(&init->folder, init->before.hosts[i], INIT_CONFIG);
         Slice config;
         if (init_folder_read_optional(&init->folder, path, &config) != OK)
             return ERR_IO;
+        note_edited_backup_login(init, path, config);
         for (InitSecret secret = 0; config.len && secret < INIT_SECRETS; secret++)
             if (is_configured(&init->before, secret) &&
                 note_edited_secret(init, path, config, secret) != OK)
@@ -94,6 +109,8 @@ static Slice with_edited_secrets(const Init *init, Slice text) {
     for (InitSecret secret = 0; secret < INIT_SECRETS; secret++)
         if (init->edited_secrets[secret].len)
             text = init_secret_set(text, secret, init->edited_secrets[secret], init->arena);
+    if (init->edited_backup_login.access_key.len)
+        text = init_backup_login_set(text, init->edited_backup_login, init->arena);
     return text;
 }
 
@@ -107,7 +124,28 @@ Slice init_with_rotated_secrets(const Init *init, Slice text) {
         text = replace_all(text, init_secret_plain(&init->before, secret),
                            init_secret_plain(&init->settings, secret), init->arena);
     }
+    if (init->rotated & BACKUP_LOGIN)
+        text = init_backup_login_set(text, init->new_backup_login, init->arena);
     return text;
+}
+
+Status init_check_backup_login(Init *init) {
+    const InitSettings *settings = &init->settings;
+
+    for (size_t i = 0; init->rotated & BACKUP_LOGIN && i < settings->host_count; i++) {
+        const char *path = settings->common_backup_to.len
+                               ? init_folder_path(&init->folder, INIT_OPERATOR, INIT_COMMON)
+                               : init_folder_path(&init->folder, settings->hosts[i], INIT_CONFIG);
+        Slice text = {0};
+        (void)init_folder_preview(&init->folder, path, &text);
+        if (!init_backup_login_equal(init_backup_login_find(text, init->arena),
+                                     init->new_backup_login))
+            return init_fail(&init->error,
+                             "%s has no backup block with access_key and secret_key, so nothing "
+                             "was changed. If the backups go to a folder, they need no login",
+                             path);
+    }
+    return OK;
 }
 
 static bool lacks_rotated_secret(const Init *init, Slice found, Slice wanted) {
@@ -147,9 +185,12 @@ static Status put_text(Init *init, Slice part, const char *name) {
     else if (init->rotated)
         init_folder_put(&init->folder, part, name, found);
     if (is_edited && (!slice_equal(old_text, text) || lacks_rotated_secret(init, found, text))) {
-        const bool has_new_hosts = init->settings.host_count > init->before.host_count;
+        const Slice last_host = init->settings.hosts[init->settings.host_count - 1];
+        const bool has_new_hosts =
+            init_find_host(&init->before, last_host) == init->before.host_count;
         init_folder_put(&init->folder, part, new_name, with_edited_secrets(init, text));
-        buf_printf(&init->report, "%s was edited. First merge %s into it%s.\n",
+        buf_printf(&init->report,
+                   "%s was edited. First merge %s into it, then delete that one%s.\n",
                    init_folder_path(&init->folder, part, name), new_name,
                    has_new_hosts && !slice_equal(part, INIT_OPERATOR)
                        ? ", and repeat your edits for each new host"
@@ -176,7 +217,7 @@ static Status put_host(Init *init, size_t at) {
             init_folder_put(&init->folder, host, "backup-ca.pem", init->settings.backup_ca);
     }
     template_write_config(&init->text, &init->settings, at);
-    return put_text(init, host, CONFIG);
+    return put_text(init, host, INIT_CONFIG);
 }
 
 static Status put_region_context(Init *init, Slice region) {
@@ -190,6 +231,14 @@ static Status put_region_context(Init *init, Slice region) {
 void init_put_settings(Init *init) {
     template_write_settings(&init->text, &init->settings);
     init_folder_put(&init->folder, INIT_OPERATOR, "init.json", buf_slice(&init->text));
+    buf_clear(&init->text);
+}
+
+void init_put_deploy_script(Init *init) {
+    if (init_is_local(&init->settings))
+        return;
+    deploy_script_write(&init->text, &init->settings);
+    init_folder_put(&init->folder, INIT_OPERATOR, INIT_DEPLOY_SCRIPT, buf_slice(&init->text));
     buf_clear(&init->text);
 }
 
@@ -215,6 +264,7 @@ Status init_put_files(Init *init) {
     for (size_t at = 0; settings->host_region_count && init_next_region(settings, &at, &region);)
         if (put_region_context(init, region) != OK)
             return ERR_IO;
+    init_put_deploy_script(init);
     init_put_settings(init);
     return OK;
 }

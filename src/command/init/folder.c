@@ -61,6 +61,20 @@ void init_folder_put(InitFolder *folder, Slice part, const char *name, Slice tex
     vec_push(&folder->files, file);
 }
 
+bool init_folder_preview(const InitFolder *folder, const char *path, Slice *out_text) {
+    for (size_t i = folder->files.len; i-- > 0;) {
+        if (strcmp(folder->files.at[i].path, path) == 0) {
+            *out_text = folder->files.at[i].text;
+            return true;
+        }
+    }
+    Buf ignored = {0};
+    InitFolder reader = {.arena = folder->arena, .error = &ignored};
+    const Status status = init_folder_read(&reader, path, out_text);
+    buf_done(&ignored);
+    return status == OK;
+}
+
 static Status write_temporary(InitFolder *folder, InitFile *file) {
     file->has_made_folder = path_state(file->folder) == PATH_ABSENT;
     if (disk_make_dirs(file->folder) != OK)

@@ -27,5 +27,7 @@ MUST_CHECK Status init_folder_read_optional(InitFolder *folder, const char *path
 MUST_CHECK Status init_folder_check_absent(InitFolder *folder, Slice part);
 /* Copies text. */
 void init_folder_put(InitFolder *folder, Slice part, const char *name, Slice text);
+/* The file as it will be after the commit. False: it will be absent, or it cannot be read. */
+bool init_folder_preview(const InitFolder *folder, const char *path, Slice *out_text);
 /* Writes all files under temporary names, then renames them in their order. */
 MUST_CHECK Status init_folder_commit(InitFolder *folder);

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "command/init/check.h"
 #include "command/init/common_conf.h"
 #include "command/init/next_steps.h"
 #include "command/init/templates.h"
@@ -68,12 +69,13 @@ static Status check_backup_block(Init *init) {
 }
 
 static Status put_files(Init *init) {
-    Slice common = {0};
+    CommonCopies common = {0};
     if (init_common_read(init, &common) != OK ||
         init_settings_check(&init->settings, init->arena, &init->error) != OK ||
-        init_common_put(init, common) != OK)
+        init_common_put(init, &common) != OK || init_put_files(init) != OK ||
+        init_check_backup_login(init) != OK)
         return ERR_SYNTAX;
-    return init_put_files(init);
+    return init_check_hosts(init);
 }
 
 static Status create(Init *init) {
@@ -101,6 +103,11 @@ static Status create(Init *init) {
     init_folder_put(&init->folder, INIT_OPERATOR, "ca.pem", init->ca.certificate);
     init_folder_put(&init->folder, INIT_OPERATOR, "store-key",
                     init_text(init->arena, "%.*s\n", SLICE_ARG(settings->store_key)));
+    if (slice_ends_with(settings->backup_keep, LIT("m")))
+        buf_printf(&init->warnings,
+                   "Warning: --backup-keep %.*s means minutes. For months, give days, such as "
+                   "90d.\n",
+                   SLICE_ARG(settings->backup_keep));
     next_steps_write_created(&init->report, settings, init->folder.path);
     return put_files(init);
 }
@@ -155,7 +162,7 @@ static Status add_hosts(Init *init) {
     init_settings_add_hosts(settings, init->arguments.hosts, region, init->arena);
     if (put_changes(init) != OK)
         return ERR_IO;
-    next_steps_write_added(&init->report, settings, init->folder.path, init->before.host_count);
+    next_steps_write_added(&init->report, settings, init->folder.path, &init->before);
     return OK;
 }
 
@@ -165,6 +172,26 @@ static Status remove_hosts(Init *init) {
         put_changes(init) != OK)
         return ERR_IO;
     next_steps_write_removed(&init->report, &init->settings, init->folder.path, &init->before);
+    return OK;
+}
+
+static Status replace_host(Init *init) {
+    InitSettings *settings = &init->settings;
+    const Slice old = init->arguments.old_host, successor = init->arguments.hosts;
+    const size_t at = init_find_host(settings, old);
+
+    if (slice_find(old, ',') < old.len || slice_find(successor, ',') < successor.len)
+        return init_fail(&init->error, "replace one host at a time");
+    if (slice_equal(old, successor))
+        return init_fail(&init->error, "a new host with the old name needs no new files: run "
+                                       "operator/deploy.sh with --package");
+    init_settings_add_hosts(settings, successor,
+                            init_region_of(settings, at < settings->host_count ? at : 0),
+                            init->arena);
+    if (init_settings_remove_hosts(settings, old, init->arena, &init->error) != OK ||
+        put_changes(init) != OK)
+        return ERR_IO;
+    next_steps_write_replaced(&init->report, settings, init->folder.path, &init->before);
     return OK;
 }
 
@@ -190,8 +217,27 @@ static Status add_region(Init *init) {
     return OK;
 }
 
+/* A backup block in common.conf has its own login. The settings get the new one only for theirs. */
+static Status read_backup_login(Init *init) {
+    InitSettings *settings = &init->settings;
+    Slice id, secret, common = {0};
+
+    if (init_arguments_read_backup_login(&init->error, &id, &secret) != OK)
+        return ERR_SYNTAX;
+    init->new_backup_login = init_backup_login_quote(id, secret, init->arena);
+    (void)init_folder_preview(&init->folder,
+                              init_folder_path(&init->folder, INIT_OPERATOR, INIT_COMMON), &common);
+    if (settings->backup_access_key.len &&
+        !init_backup_login_find(common, init->arena).access_key.len) {
+        settings->backup_access_key = id;
+        settings->backup_secret_key = secret;
+    }
+    return OK;
+}
+
 static Status rotate(Init *init) {
     if (init_secrets_parse(init->arguments.secrets, &init->error, &init->rotated) != OK ||
+        (init->rotated & BACKUP_LOGIN && read_backup_login(init) != OK) ||
         init_secrets_make(&init->settings, init->rotated, init->arena, &init->error) != OK ||
         put_changes(init) != OK)
         return ERR_IO;
@@ -207,15 +253,18 @@ static Status renew(Init *init) {
     Status status = init_settings_check(&init->settings, init->arena, &init->error);
     for (size_t i = 0; i < init->settings.host_count && status == OK; i++)
         status = init_put_certificate(init, init->settings.hosts[i]);
-    if (status == OK)
-        next_steps_write_renewed(&init->report, &init->settings, init->folder.path);
-    return status;
+    if (status != OK)
+        return status;
+    init_put_deploy_script(init);
+    next_steps_write_renewed(&init->report, &init->settings, init->folder.path);
+    return OK;
 }
 
 static Status run(Init *init) {
     static Status (*const actions[INIT_ACTIONS])(Init *) = {[INIT_CREATE] = create,
                                                             [INIT_ADD_HOST] = add_hosts,
                                                             [INIT_REMOVE_HOST] = remove_hosts,
+                                                            [INIT_REPLACE_HOST] = replace_host,
                                                             [INIT_ADD_REGION] = add_region,
                                                             [INIT_ROTATE] = rotate,
                                                             [INIT_RENEW] = renew,
@@ -236,6 +285,8 @@ static void print_report(Init *init) {
     enum { APPLE_DAYS_MAX = 820 };
 
     (void)fputs(buf_text(&init->report), stdout);
+    (void)fflush(stdout);
+    (void)fputs(buf_text(&init->warnings), stderr);
     if (init->settings.days > APPLE_DAYS_MAX)
         (void)fprintf(stderr,
                       "Warning: macOS and iOS refuse certificates that last this long. If clients "
@@ -255,6 +306,7 @@ int init_command_run(const Arguments *arguments) {
     vec_done(&init.folder.files);
     buf_done(&init.error);
     buf_done(&init.report);
+    buf_done(&init.warnings);
     buf_done(&init.old_text);
     buf_done(&init.text);
     arena_free(init.arena);

@@ -1,121 +1,67 @@
 #include "command/init/next_steps.h"
 
+#include "command/init/deploy_script.h"
 #include "command/init/templates.h"
 #include "proto/url.h"
 
-static void begin_loop(Buf *out, const InitSettings *settings, size_t from, size_t to) {
-    buf_append_lit(out, "\n    for host in");
-    for (size_t i = from; i < to; i++)
-        buf_printf(out, " %.*s", SLICE_ARG(settings->hosts[i]));
-    buf_append_lit(out, "; do\n");
-}
-
-/* The files arrive as root's, readable by the service's group. */
-static void write_copy(Buf *out, Slice dir, const char *files, const char *action) {
-    buf_append_lit(out, "      tar -c --owner=root --group=holdwater --mode=g+rX -C ");
+static void write_deploy(Buf *out, Slice dir) {
+    buf_append_lit(out, "\n    sh ");
     template_write_word(out, dir);
+    buf_append_lit(out, "/operator/" INIT_DEPLOY_SCRIPT "\n\n");
+}
+
+/* ---- servers on this machine, which have no script ---- */
+
+static void write_local_start(Buf *out, const InitSettings *settings, Slice dir,
+                              const InitSettings *before) {
     buf_printf(out,
-               "/$host %s |\n"
-               "        ssh $host 'sudo tar -x -C /etc/holdwater && sudo systemctl %s holdwater'\n",
-               files, action);
+               "Start each new server on this machine. It must be able to write to %.*s "
+               "(--store-dir):\n\n    for host in",
+               SLICE_ARG(settings->store_dir));
+    for (size_t i = 0; i < settings->host_count; i++)
+        if (init_find_host(before, settings->hosts[i]) == before->host_count)
+            buf_printf(out, " %.*s", SLICE_ARG(settings->hosts[i]));
+    buf_append_lit(out, "; do\n      holdwater -c ");
+    template_write_word(out, dir);
+    buf_append_lit(out, "/$host/holdwater.conf &\n    done\n\n");
 }
 
-static const char *config_files(const InitSettings *settings) {
-    return settings->common_digest.len ? "holdwater.conf " INIT_COMMON : "holdwater.conf";
-}
+/* ---- bringing the files to the hosts ---- */
 
-static void end_loop_with_copy(Buf *out, Slice dir, const char *files, const char *action) {
-    write_copy(out, dir, files, action);
-    buf_append_lit(out, "    done\n\n");
-}
-
-/* The mount units that may hold path, escaped for systemd and then for printf. Debian 12 lacks
- * WantsMountsFor=. */
-static void write_mount_units(Buf *out, Slice path) {
-    Buf unit = {0};
-    for (Slice part; slice_cut(&path, '/', &part);) {
-        if (part.len == 0)
-            continue;
-        buf_append(out, unit.len ? LIT(" ") : LIT(""));
-        buf_append(&unit, unit.len ? LIT("-") : LIT(""));
-        for (size_t i = 0; i < part.len; i++) {
-            if (strchr(unit.len ? "-+@" : "-+@.", part.ptr[i]))
-                buf_printf(&unit, "\\\\x%02x", (unsigned char)part.ptr[i]);
-            else
-                buf_append_char(&unit, part.ptr[i]);
-        }
-        buf_printf(out, "%s.mount", buf_text(&unit));
-    }
-    buf_done(&unit);
-}
-
-/* The server needs its store. It waits for a backup folder, but starts without it. */
-static void write_folder_setup(Buf *out, Slice path, bool is_store) {
-    if (slice_equal(path, is_store ? LIT(INIT_STORE_DIR) : LIT(INIT_BACKUP_DIR)))
-        return;
-    buf_append_lit(out, "      printf '[Unit]\\n");
-    if (is_store) {
-        buf_printf(out, "RequiresMountsFor=%.*s", SLICE_ARG(path));
-    } else {
-        buf_append_lit(out, "Wants=");
-        write_mount_units(out, path);
-        buf_append_lit(out, "\\nAfter=");
-        write_mount_units(out, path);
-    }
-    buf_printf(out,
-               "\\n[Service]\\nReadWritePaths=%s%.*s\\n' | ssh $host '\n"
-               "        sudo install -D -m 644 /dev/stdin "
-               "/etc/systemd/system/holdwater.service.d/%s.conf &&\n"
-               "        sudo install -d -o holdwater -g holdwater -m 750 %.*s && sudo systemctl "
-               "daemon-reload'\n",
-               is_store ? "" : "-", SLICE_ARG(path), is_store ? "store" : "backup",
-               SLICE_ARG(path));
-}
-
-static bool has_chosen_backup_folder(const InitSettings *settings) {
-    return !init_backs_up_to_s3(settings) &&
-           !slice_equal(init_backup_target(settings), LIT(INIT_BACKUP_DIR));
-}
-
-static bool has_chosen_folder(const InitSettings *settings) {
-    return !slice_equal(settings->store_dir, LIT(INIT_STORE_DIR)) ||
-           has_chosen_backup_folder(settings);
-}
-
-static void write_start(Buf *out, const InitSettings *settings, Slice dir, size_t from) {
-    if (init_is_local(settings)) {
-        buf_printf(out,
-                   "Start each new server on this machine. It must be able to write to %.*s "
-                   "(--store-dir):\n",
-                   SLICE_ARG(settings->store_dir));
-        begin_loop(out, settings, from, settings->host_count);
-        buf_append_lit(out, "      holdwater -c ");
-        template_write_word(out, dir);
-        buf_append_lit(out, "/$host/holdwater.conf &\n    done\n\n");
-        return;
-    }
-    buf_append_lit(
-        out,
-        "Install the package on each new host. Then replace its configuration and start it:\n");
-    begin_loop(out, settings, from, settings->host_count);
-    write_folder_setup(out, settings->store_dir, true);
-    if (!init_backs_up_to_s3(settings))
-        write_folder_setup(out, init_backup_target(settings), false);
-    end_loop_with_copy(out, dir, ".", "restart");
-    if (has_chosen_folder(settings))
+static void write_hidden_folders(Buf *out, const InitSettings *settings) {
+    if (deploy_script_allows_folders(settings) && !init_is_local(settings))
         buf_append_lit(out, "The systemd unit hides home and temporary folders from the server. If "
                             "yours are among them,\n"
                             "choose others, or turn off its ProtectHome and PrivateTmp.\n\n");
 }
 
-static void write_update(Buf *out, const InitSettings *settings, Slice dir, size_t count,
-                         const char *files, const char *action) {
-    if (init_is_local(settings))
-        return buf_printf(out, "Now %s each server that was running.\n", action);
-    buf_printf(out, "Copy the changed files to each running server, and %s it:\n", action);
-    begin_loop(out, settings, 0, count);
-    end_loop_with_copy(out, dir, files, action);
+/* restarts: the running servers need new ports, which a reload does not open. */
+static void write_start(Buf *out, const InitSettings *settings, Slice dir,
+                        const InitSettings *before, bool restarts) {
+    if (init_is_local(settings)) {
+        if (before->host_count)
+            buf_append(out, restarts ? LIT("Restart the running servers one by one.\n")
+                                     : LIT("Reload each running server.\n"));
+        return write_local_start(out, settings, dir, before);
+    }
+    buf_append_lit(out, "Install the package on each new host, or add --package FILE to this.\n");
+    if (before->host_count == 0)
+        buf_append_lit(out, "It replaces their configuration and starts the servers:\n");
+    else
+        buf_printf(out, "It %s the running servers one by one, and starts the new ones:\n",
+                   restarts ? "restarts" : "reloads");
+    write_deploy(out, dir);
+    write_hidden_folders(out, settings);
 }
+
+static void write_update(Buf *out, const InitSettings *settings, Slice dir) {
+    if (init_is_local(settings))
+        return buf_append_lit(out, "Now reload each server that was running.\n");
+    buf_append_lit(out, "Copy the changed files to each running server, and reload it:\n");
+    write_deploy(out, dir);
+}
+
+/* ---- the reports ---- */
 
 void next_steps_write_created(Buf *out, const InitSettings *settings, Slice dir) {
     buf_printf(
@@ -125,12 +71,15 @@ void next_steps_write_created(Buf *out, const InitSettings *settings, Slice dir)
         "The stores and backups are encrypted. NO RESTORE WORKS WITHOUT THEIR KEY, which is in\n"
         "operator/store-key and in each holdwater.conf.\n\n",
         SLICE_ARG(dir));
-    if (settings->server_names.len)
+    if (settings->server_names.len && init_is_local(settings))
         buf_append_lit(out, "To get the lost cluster's data, run `holdwater restore -c "
                             "holdwater.conf` for each host, with\n"
                             "its server stopped and its store directory empty, BEFORE you start "
                             "any as shown below.\n\n");
-    write_start(out, settings, dir, 0);
+    else if (settings->server_names.len)
+        buf_append_lit(out, "To get the lost cluster's data, FIRST run the script below with "
+                            "--restore.\n\n");
+    write_start(out, settings, dir, &(InitSettings){0}, false);
     buf_append_lit(out, "Point holdwater, nats and aws at the cluster, and check it:\n\n    . ");
     template_write_word(out, dir);
     buf_append_lit(out, "/operator/env.sh\n    holdwater status --wait\n    holdwater backup "
@@ -150,12 +99,11 @@ void next_steps_write_created(Buf *out, const InitSettings *settings, Slice dir)
                        "a backup block in operator/" INIT_COMMON ".\n");
 }
 
-void next_steps_write_added(Buf *out, const InitSettings *settings, Slice dir, size_t old_count) {
-    write_start(out, settings, dir, old_count);
-    write_update(out, settings, dir, old_count, config_files(settings),
-                 old_count == 1 ? "restart" : "reload");
+void next_steps_write_added(Buf *out, const InitSettings *settings, Slice dir,
+                            const InitSettings *before) {
+    write_start(out, settings, dir, before, before->host_count == 1);
     buf_append_lit(out, "Give Prometheus the new targets in operator/prometheus.yml.\n");
-    if (old_count == 1)
+    if (before->host_count == 1)
         buf_append_lit(out,
                        "Existing streams keep one replica until you run `holdwater replicate`.\n");
     else
@@ -180,6 +128,20 @@ static void write_for_removed(Buf *out, const InitSettings *settings, Slice dir,
     buf_append_lit(out, "\n\n");
 }
 
+static void write_peer_remove(Buf *out, const InitSettings *settings, Slice dir,
+                              const InitSettings *before) {
+    write_for_removed(out, settings, dir, before, "nats server cluster peer-remove", "--context",
+                      "operator/nats-system.json");
+}
+
+static void write_cleanup(Buf *out, Slice dir) {
+    buf_printf(out,
+               "Delete the old host's folder in %.*s, and give Prometheus the targets in "
+               "operator/prometheus.yml.\n"
+               "That host still has the cluster's secrets, so wipe it.\n",
+               SLICE_ARG(dir));
+}
+
 void next_steps_write_removed(Buf *out, const InitSettings *settings, Slice dir,
                               const InitSettings *before) {
     Slice region;
@@ -195,32 +157,20 @@ void next_steps_write_removed(Buf *out, const InitSettings *settings, Slice dir,
                         "replicas away:\n");
     write_for_removed(out, settings, dir, before, "holdwater evacuate", "--operator-dir",
                       "operator");
-    buf_append_lit(out,
-                   "When it has none left, or if it is dead, remove it, and stop it for good:\n");
-    write_for_removed(out, settings, dir, before, "nats server cluster peer-remove", "--context",
-                      "operator/nats-system.json");
-    write_update(out, settings, dir, settings->host_count, config_files(settings), "reload");
-    buf_printf(out,
-               "Delete the host's folder in %.*s, and give Prometheus the targets in "
-               "operator/prometheus.yml.\n"
-               "The host still has the cluster's secrets, so wipe it.\n",
-               SLICE_ARG(dir));
+    buf_append_lit(out, "If it is still a member when it has none left or is dead, remove it, and "
+                        "stop it for good:\n");
+    write_peer_remove(out, settings, dir, before);
+    write_update(out, settings, dir);
+    write_cleanup(out, dir);
 }
 
-/* A reload opens no port. */
-static void write_rolling_restart(Buf *out, const InitSettings *before, Slice dir,
-                                  const char *files) {
-    if (init_is_local(before))
-        return buf_append_lit(out, "Restart the running servers one by one.\n");
-    buf_append_lit(out, "Restart the running servers one by one with their new files:\n");
-    begin_loop(out, before, 0, before->host_count);
-    write_copy(out, dir, files, "restart");
-    buf_append_lit(
-        out,
-        "      timeout 600 sh -c 'until sleep 3 && holdwater healthcheck \"$0\"; do :; done' \\\n"
-        "        'https://");
-    url_write_address(out, before->hosts[0], (unsigned)before->monitor_port);
-    buf_append_lit(out, "/healthz?js-settled=true' || break\n    done\n\n");
+void next_steps_write_replaced(Buf *out, const InitSettings *settings, Slice dir,
+                               const InitSettings *before) {
+    buf_append_lit(out, "Only the files have changed. Make sure that the old host stays off, and "
+                        "remove its server:\n");
+    write_peer_remove(out, settings, dir, before);
+    write_start(out, settings, dir, before, false);
+    write_cleanup(out, dir);
 }
 
 void next_steps_write_region(Buf *out, const InitSettings *settings, Slice dir,
@@ -233,11 +183,7 @@ void next_steps_write_region(Buf *out, const InitSettings *settings, Slice dir,
             "First upgrade all servers to this release: the files now have keys_without_quorum.\n");
     buf_printf(out, "Open port %lld between all hosts, and to nobody else.\n",
                (long long)settings->gateway_port);
-    if (before->host_region_count)
-        write_update(out, settings, dir, before->host_count, config_files(settings), "reload");
-    else
-        write_rolling_restart(out, before, dir, config_files(settings));
-    write_start(out, settings, dir, before->host_count);
+    write_start(out, settings, dir, before, before->host_region_count == 0);
     buf_append_lit(
         out, "New streams get a read replica in each other region. For each existing one, run\n"
              "`holdwater bucket set NAME --read-replicas ");
@@ -255,24 +201,18 @@ static bool has_new_backup_target(const InitSettings *settings, const InitSettin
 
 void next_steps_write_backup_folder(Buf *out, const InitSettings *settings,
                                     const InitSettings *before) {
-    if (!has_new_backup_target(settings, before) || !has_chosen_backup_folder(settings) ||
-        init_is_local(settings))
-        return;
-    buf_append_lit(out, "In the shell of env.sh, let the running servers write to the new backup "
-                        "folder. This restarts them:\n");
-    begin_loop(out, before, 0, before->host_count);
-    write_folder_setup(out, init_backup_target(settings), false);
-    buf_append_lit(
-        out,
-        "      holdwater status --wait && ssh $host sudo systemctl restart holdwater || break\n"
-        "    done\n\n");
+    if (has_new_backup_target(settings, before) && deploy_script_has_backup_folder(settings) &&
+        !init_is_local(settings))
+        buf_append_lit(out, "The script below also restarts the servers one by one, so that they "
+                            "may write to the new backup folder.\n");
 }
 
 void next_steps_write_updated(Buf *out, const InitSettings *settings, Slice dir,
                               const InitSettings *before) {
     buf_append_lit(out, "Each host's folder has a copy of operator/" INIT_COMMON ".\n");
-    write_update(out, settings, dir, settings->host_count, config_files(settings), "reload");
-    buf_append_lit(out, "If a change needs a restart, the server's log says so.\n");
+    write_update(out, settings, dir);
+    buf_printf(out, "If a change needs a restart, `holdwater status` says so.%s\n",
+               init_is_local(settings) ? "" : " Then add --restart.");
     if (has_new_backup_target(settings, before))
         buf_append_lit(out, "Prove the new target with `holdwater backup --cluster`. The earlier "
                             "backups stay where they are.\n");
@@ -289,12 +229,15 @@ void next_steps_write_rotated(Buf *out, const InitSettings *settings, Slice dir,
 
     buf_append_lit(
         out,
-        "The files have new secrets. The old ones work on each server until it is reloaded.\n");
-    write_update(out, settings, dir, settings->host_count, config_files(settings), "reload");
-    buf_append_lit(out, "`holdwater status` warns while the servers' logins differ.\n");
+        "The files have new secrets. Each server goes by the old ones until it is reloaded.\n");
+    write_update(out, settings, dir);
+    if (rotated & ALL_SECRETS)
+        buf_append_lit(out, "`holdwater status` warns while the servers' logins differ.\n");
     for (InitSecret secret = 0; secret < INIT_SECRETS; secret++)
         if (secret_set_has(rotated, secret))
             buf_append(out, slice_of_text(advice[secret]));
+    if (rotated & BACKUP_LOGIN)
+        buf_append_lit(out, "Prove the new backup login with `holdwater backup --cluster`.\n");
 }
 
 void next_steps_write_renewed(Buf *out, const InitSettings *settings, Slice dir) {
@@ -302,5 +245,5 @@ void next_steps_write_renewed(Buf *out, const InitSettings *settings, Slice dir)
         out,
         "Renewed the certificates for %lld days. The CA is the same, so clients need no change.\n",
         (long long)settings->days);
-    write_update(out, settings, dir, settings->host_count, "server.pem server.key", "reload");
+    write_update(out, settings, dir);
 }

@@ -4,8 +4,10 @@
 #include "command/init/secrets.h"
 
 void next_steps_write_created(Buf *out, const InitSettings *settings, Slice dir);
-/* The first old_count hosts were there before. */
-void next_steps_write_added(Buf *out, const InitSettings *settings, Slice dir, size_t old_count);
+void next_steps_write_added(Buf *out, const InitSettings *settings, Slice dir,
+                            const InitSettings *before);
+void next_steps_write_replaced(Buf *out, const InitSettings *settings, Slice dir,
+                               const InitSettings *before);
 void next_steps_write_removed(Buf *out, const InitSettings *settings, Slice dir,
                               const InitSettings *before);
 void next_steps_write_region(Buf *out, const InitSettings *settings, Slice dir,

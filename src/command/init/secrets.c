@@ -41,12 +41,15 @@ Status init_secrets_parse(Slice list, Buf *error, SecretSet *out) {
     SecretSet set = 0;
 
     for (Slice name; slice_cut(&list, ',', &name);) {
-        SecretSet named = slice_equal(name, LIT("all")) ? ALL_SECRETS : 0;
+        SecretSet named = slice_equal(name, LIT("all"))      ? ALL_SECRETS
+                          : slice_equal(name, LIT("backup")) ? BACKUP_LOGIN
+                                                             : 0;
         for (InitSecret secret = 0; secret < INIT_SECRETS; secret++)
             if (slice_equal(name, slice_of_text(SECRETS[secret].name)))
                 named = 1u << secret;
         if (!named)
-            return init_fail(error, "--rotate takes all, or some of app,sys,s3,monitor,route");
+            return init_fail(error,
+                             "--rotate takes all, or some of app,sys,s3,monitor,route,backup");
         set |= named;
     }
     *out = set;

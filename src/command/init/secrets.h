@@ -13,7 +13,8 @@ typedef enum InitSecret {
 } InitSecret;
 
 typedef unsigned SecretSet; /* a bit for each */
-enum { ALL_SECRETS = (1 << INIT_SECRETS) - 1 };
+/* The backup service makes the backup login, so "all" does not include it. */
+enum { ALL_SECRETS = (1 << INIT_SECRETS) - 1, BACKUP_LOGIN = 1 << INIT_SECRETS };
 
 static inline bool secret_set_has(SecretSet set, InitSecret secret) {
     return set >> secret & 1;

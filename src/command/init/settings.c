@@ -56,6 +56,7 @@ static const JsonField rows[] = {
     OPTIONAL_ROW(texts_version, INT),
     OPTIONAL_ROW(common_digest, STRING),
     OPTIONAL_ROW(common_backup_to, STRING),
+    OPTIONAL_ROW(common_block_digests, STRING),
 };
 static const JsonSchema schema = JSON_SCHEMA("settings", rows);
 

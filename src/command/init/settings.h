@@ -11,7 +11,12 @@
 #define INIT_BACKUP_DIR "/var/backups/holdwater"
 
 #define INIT_S3_KEY_ID "app-s3"
+#define INIT_CONFIG    "holdwater.conf"
 #define INIT_COMMON    "common.conf"
+
+/* A host's copies of two blocks of operator/common.conf. */
+#define INIT_COMMON_JETSTREAM "common-jetstream.conf"
+#define INIT_COMMON_ACCOUNTS  "common-accounts.conf"
 
 /* Files of an earlier version must still count as unedited, so their texts are kept too. */
 enum { INIT_TEXTS_OF_0_4, INIT_TEXTS_WITH_CLUSTER_LABEL };
@@ -33,9 +38,10 @@ typedef struct InitSettings {
     Slice store_key; /* empty for a cluster that release 0.3 has set up */
     /* Release 0.3 wrote neither of these, and its files must still count as unedited. */
     bool has_keys_without_quorum, has_rclone;
-    int64_t texts_version;  /* of the operator's files */
-    Slice common_digest;    /* of the hosts' copies of common.conf; empty: they have none */
-    Slice common_backup_to; /* empty unless that file has the backup block */
+    int64_t texts_version;      /* of the operator's files */
+    Slice common_digest;        /* of the hosts' copies of common.conf; empty: they have none */
+    Slice common_backup_to;     /* empty unless that file has the backup block */
+    Slice common_block_digests; /* "a,b", of the copies of its blocks; empty: they have none */
 } InitSettings;
 
 /* Writes the sentence and returns ERR_SYNTAX. */

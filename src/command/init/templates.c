@@ -40,13 +40,24 @@ void template_write_regions(Buf *out, const InitSettings *settings) {
 
 /* ---- holdwater.conf ---- */
 
+void template_write_quoted(Buf *out, Slice value) {
+    buf_append_char(out, '"');
+    for (size_t i = 0; i < value.len; i++)
+        buf_printf(out, "%s%c", strchr("\"\\", value.ptr[i]) ? "\\" : "", value.ptr[i]);
+    buf_append_char(out, '"');
+}
+
 static void write_option(Buf *out, const char *name, Slice value) {
     if (value.len == 0)
         return;
-    buf_printf(out, "%s: \"", name);
-    for (size_t i = 0; i < value.len; i++)
-        buf_printf(out, "%s%c", strchr("\"\\", value.ptr[i]) ? "\\" : "", value.ptr[i]);
-    buf_append_lit(out, "\"\n");
+    buf_printf(out, "%s: ", name);
+    template_write_quoted(out, value);
+    buf_append_char(out, '\n');
+}
+
+static void write_block_include(Buf *out, const InitSettings *settings, const char *file) {
+    if (settings->common_block_digests.len)
+        buf_printf(out, "  include \"%s\"\n", file);
 }
 
 static void write_address(Buf *out, const char *name, Slice host, int64_t port) {
@@ -81,7 +92,10 @@ static void write_jetstream(Buf *out, const InitSettings *settings, size_t host_
     if (settings->has_keys_without_quorum)
         buf_append_lit(out, "  # Applications can log in while the cluster has no meta leader.\n"
                             "  keys_without_quorum: true\n");
-    buf_printf(out, "%s}\n", settings->host_count > 1 ? "  min_replicas: 3\n" : "");
+    if (settings->host_count > 1)
+        buf_append_lit(out, "  min_replicas: 3\n");
+    write_block_include(out, settings, INIT_COMMON_JETSTREAM);
+    buf_append_lit(out, "}\n");
 }
 
 void template_write_backup(Buf *out, const InitSettings *settings) {
@@ -133,26 +147,28 @@ static void write_gateway(Buf *out, const InitSettings *settings, size_t host_at
     buf_append_lit(out, "  ]\n}\n");
 }
 
-const char TEMPLATE_COMMON[] = "# Settings for all hosts. Edit operator/common.conf, and run "
-                               "`holdwater init --update`, which\n"
-                               "# copies it to each host's folder. What holdwater.conf sets cannot "
-                               "be set here, except backup.\n"
-                               "\n"
-                               "# The servers create these buckets if they are missing.\n"
-                               "# buckets: [\n"
-                               "#   { name: uploads, kind: objects }\n"
-                               "#   { name: settings, kind: kv, history: 5 }\n"
-                               "# ]\n"
-                               "\n"
-                               "# With this block, init takes its own out of each holdwater.conf.\n"
-                               "# backup {\n"
-                               "#   to: \"s3://backups/holdwater\"\n"
-                               "#   endpoint: \"https://s3.example\"\n"
-                               "#   access_key: \"...\"\n"
-                               "#   secret_key: \"...\"\n"
-                               "#   every: \"15m\"\n"
-                               "#   keep: \"14d\"\n"
-                               "# }\n";
+const char TEMPLATE_COMMON[] =
+    "# Settings for all hosts. Edit operator/common.conf, and run "
+    "`holdwater init --update`, which\n"
+    "# copies it to each host's folder. What holdwater.conf sets cannot "
+    "be set here, except backup.\n"
+    "# The blocks jetstream and accounts add to those of holdwater.conf.\n"
+    "\n"
+    "# The servers create these buckets if they are missing.\n"
+    "# buckets: [\n"
+    "#   { name: uploads, kind: objects }\n"
+    "#   { name: settings, kind: kv, history: 5 }\n"
+    "# ]\n"
+    "\n"
+    "# With this block, init takes its own out of each holdwater.conf.\n"
+    "# backup {\n"
+    "#   to: \"s3://backups/holdwater\"\n"
+    "#   endpoint: \"https://s3.example\"\n"
+    "#   access_key: \"...\"\n"
+    "#   secret_key: \"...\"\n"
+    "#   every: \"15m\"\n"
+    "#   keep: \"14d\"\n"
+    "# }\n";
 
 /* A script may copy only the files of an earlier release. Its servers must start, but never without
  * their backup block. */
@@ -183,10 +199,10 @@ void template_write_config(Buf *out, const InitSettings *settings, size_t host_a
                "tls: $CERTIFICATES\n"
                "accounts {\n"
                "  APP { jetstream: enabled, users: [{ user: app, password: \"%.*s\" }] }\n"
-               "  $SYS { users: [{ user: sys, password: \"%.*s\" }] }\n"
-               "}\n\n"
-               "# Monitoring and the console.\n",
+               "  $SYS { users: [{ user: sys, password: \"%.*s\" }] }\n",
                SLICE_ARG(settings->app_hash), SLICE_ARG(settings->system_hash));
+    write_block_include(out, settings, INIT_COMMON_ACCOUNTS);
+    buf_append_lit(out, "}\n\n# Monitoring and the console.\n");
     write_address(out, "https", listen, settings->monitor_port);
     buf_printf(out, "monitor_auth { token: \"%.*s\" }\nconsole: on\n\ns3 {\n",
                SLICE_ARG(settings->monitor_token));

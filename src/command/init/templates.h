@@ -21,5 +21,7 @@ void template_write_settings(Buf *out, const InitSettings *settings);
 void template_write_region_context(Buf *out, const InitSettings *settings, Slice region);
 /* "east,west" */
 void template_write_regions(Buf *out, const InitSettings *settings);
+/* As a text in a configuration. */
+void template_write_quoted(Buf *out, Slice value);
 /* As one word of a shell command. */
 void template_write_word(Buf *out, Slice text);

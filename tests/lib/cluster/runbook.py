@@ -106,20 +106,20 @@ class Runbook:
 
 
 class OperatorRunbook(Runbook):
-    """For an InitCluster, in the shell of its env.sh."""
+    """For an InitCluster, in the shell of its env.sh. Such a cluster has no hosts, and so no deploy.sh."""
 
     def script(self, text):
         for member in self.cluster:
             host = f"{member.name}.example"
             text = text.replace(f"{host}:4222", member.client_url).replace(f"https://{host}:8222", member.monitor)
             text = text.replace(f"cluster/{host}", f"cluster/{member.host}").replace(host, member.name)
+        text = re.sub(r"(?m)^ *sh cluster/operator/deploy.sh.*", "", text)
         text = text.replace("holdwater init --hosts", " ".join(["holdwater init", *port_flags(), "--hosts"]))
         return ["bash", "-ec", f". cluster/operator/env.sh\n{text}"]
 
-    def run_on(self, member, section):
-        """The section's command that reads a host's configuration."""
-        (command,) = re.findall(r"sudo (holdwater .* /etc/holdwater/[\w.]+)", self.block(section))
-        return self.shell(command.replace("/etc/holdwater", str(member.file.parent)))
+    def restore(self, member):
+        """This is what deploy.sh --restore runs on a host."""
+        return self.shell(f"holdwater restore -c {member.file}")
 
 
 @contextlib.contextmanager
