@@ -45,9 +45,15 @@ static void check_links(OwnCheck *check, const Cluster *main) {
 }
 
 /* Only the log has the values, since a finding reaches other servers and more readers. */
-static void check_reload(OwnCheck *check, Slice lines) {
+static void check_reload(OwnCheck *check, const Server *server) {
+    Slice lines = buf_slice(&server->awaits_restart);
     Buf names = {0};
 
+    if (server->reload_failed)
+        own_check_add(check, FINDING_RELOAD_FAILED,
+                      LIT("the last reload was refused, so the former configuration is in use"),
+                      LIT("The server's log has the cause, after \"Failed to reload\". Remove it, "
+                          "and reload. Until then a restart may fail."));
     for (Slice line; slice_cut(&lines, '\n', &line);)
         if (line.len)
             buf_printf(&names, "%s%.*s", names.len ? "; " : "",
@@ -70,7 +76,7 @@ void server_check_self(void *cookie, OwnCheck *check) {
     check->facts.logins = loginz_sums(server->options);
     check_readiness(check, server);
     check_links(check, server->main->cluster);
-    check_reload(check, buf_slice(&server->awaits_restart));
+    check_reload(check, server);
     certificates_add_findings(server->options, check);
     if (!facts->jetstream || monitor_is_recovering(facts) || !server->store)
         return;

@@ -96,6 +96,7 @@ struct Server {
     Reload *reloading;     /* NULL, or the one whose files are being read */
     bool wants_reload;     /* another one is to follow */
     PageList reload_pages; /* the requests for that one */
+    bool reload_failed;    /* the last reload of the file was refused */
     Buf awaits_restart;    /* what the last reload could not apply, as options_compare names it */
 
     Pages *pages;

@@ -262,6 +262,7 @@ static bool take_effect(Reload *reload, Buf *out_complaint) {
     if (status == OK)
         server_open_jetstream(server);
     options_forget_keys(server->options);
+    server->reload_failed = status != OK && server->line->config_file.len > 0;
     if (status != OK) {
         log_failure(&reload->error);
         buf_append(out_complaint, slice_trim(buf_slice(&reload->error)));

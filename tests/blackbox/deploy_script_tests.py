@@ -23,7 +23,11 @@ STAND_INS = {
         reload) note $HOST reload ;;
         esac""",
 }
-HOLDWATER = 'case $1 in status) note status || exit 3 ;; *) shift 3; note $HOST restore "$@" ;; esac'
+HOLDWATER = """case $* in
+    status*--json) ! grep -qx refusal "$TOP/failing" || echo '{"findings":[{"kind":"reload_failed"}]}' ;;
+    status*) note status || exit 3 ;;
+    *) shift 3; note $HOST restore "$@" ;;
+    esac"""
 
 
 class Site(Folder):
@@ -143,3 +147,10 @@ def deploy_restarts_a_single_server_without_waiting_for_others(context):
         assert site.deploy("--restart") == "d reload, d restart, status"
         site.init("--add-host=e,f")
         assert site.deploy("--package", "a b.deb") == "d reload, d restart, e install, e restart, f install, f restart, status"
+
+
+@test()
+def deploy_fails_if_a_server_refuses_what_systemctl_has_let_through(context):
+    with Site(context) as site:
+        assert site.deploy(failing="refusal", code=1) == "a reload, b reload, c reload, status"
+        assert "refused its reload" in site.said

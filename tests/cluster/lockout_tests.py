@@ -47,3 +47,19 @@ def an_index_that_outgrows_the_memory_is_a_warning(context):
         until_found(context, server, "index_outgrows_memory", "of 40000 keys and subjects has outgrown the server's memory of 1.0 MiB")
         resource.prlimit(server.process.pid, resource.RLIMIT_RSS, (resource.RLIM_INFINITY,) * 2)
         until(lambda: "index_outgrows_memory" not in listed(server))
+
+
+@test(only_ours=True)
+def a_refused_reload_is_a_warning_until_one_succeeds(context):
+    """`holdwater -t` accepts this file, as it opens no log."""
+    with Server(context.binary, ACCOUNTS, monitor=True) as server:
+        with open(f"{server.dir}/server.conf", "r+") as file:
+            before = len(file.read())
+            file.write(f'\nlog_file: "{server.dir}/server.conf/log"\n')
+            file.flush()
+            server.signal(signal.SIGHUP)
+            until_found(context, server, "reload_failed", "the last reload was refused")
+            until_shown(context, server.url, "warning")
+            file.truncate(before)
+        server.signal(signal.SIGHUP)
+        until_shown(context, server.url, "ok")

@@ -186,12 +186,12 @@ start() {
 }
 
 # `status` gives up at once on a refused login, which may only mean that a reload is still under way.
-# A single server can never be spared, so its best exit code is 1.
+# A single server can never be spared, so its best exit code is 1. A second argument is an option.
 await_cluster() {
     end=$(($(date +%s) + minutes * 60)) has_told=
     while :; do
         code=0 left=$((end - $(date +%s)))
-        holdwater status --operator-dir "$operator" --wait "$((left > 1 ? left : 1))s" \
+        holdwater status --operator-dir "$operator" --wait "$((left > 1 ? left : 1))s" ${2-} \
             >"$work/status" 2>&1 || code=$?
         [ $code != 0 ] && { [ $code != 1 ] || [ -z "$is_single" ]; } || return 0
         [ "$(date +%s)" -lt $end ] || break
@@ -201,6 +201,13 @@ await_cluster() {
     done
     cat "$work/status" >&2
     stop "$1, as the cluster cannot spare a server. Do what the status says, and run this again."
+}
+
+# systemctl checks the files and sends a signal, so only the status tells what the server made of them.
+check_reloads() {
+    await_cluster "cannot tell whether the servers have taken their files" --json
+    ! grep -qF '"reload_failed"' "$work/status" ||
+        stop "a server has refused its reload. Do what the status says, and run this again."
 }
 
 await_turn() {
@@ -340,4 +347,5 @@ if [ $mode != restore ] && [ -z "$named" ]; then
     echo "Waiting for the cluster"
     await_cluster "all hosts are done, but something is wrong"
     cat "$work/status"
+    check_reloads
 fi
