@@ -177,7 +177,10 @@ export default {
     await until(() => isLost);
     sink.unsubscribe();
     await take("M", "C");
-    await until(async () => (await server.api("STREAM.LEADER.STEPDOWN.OBJ_files")).success);
+    // During an election, the request may find no responder or get no answer.
+    const stepDown = () =>
+      server.nc.request("$JS.API.STREAM.LEADER.STEPDOWN.OBJ_files", "", { timeout: 10e3 });
+    await persist(async () => (await stepDown()).json().success);
     // The upload gives up only if a slow machine has outlasted its time limit or its tries.
     await until(async () => {
       if (await user.the("button", "Retry").count()) await user.press("Retry");

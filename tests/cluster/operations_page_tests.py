@@ -32,9 +32,10 @@ def the_page_on_backups_runs_as_printed(context):
             runbook.shell(f"nats object add {bucket}; echo cat >cat.jpg; nats object put {bucket} cat.jpg --force")
         runbook.until_over()
         good = runbook.shell("date '+%F %T.%N'").strip()
-        runbook.shell("nats kv put config flags.checkout off; nats stream rm ORDERS --force; nats object rm photos cat.jpg --force")
-        for mistake in "nats kv del config flags.search", "nats object rm invoices cat.jpg", "nats object rm invoices":
-            runbook.shell(f"{mistake} --force")
+        runbook.shell("nats kv put config flags.checkout off")
+        for mistake in "stream rm ORDERS", "object rm photos cat.jpg", "kv del config flags.search", "object rm invoices cat.jpg", "object rm invoices":
+            # An attempt that fails during an election may still take effect.
+            runbook.shell(f"nats {mistake} --force >said 2>&1 || {{ cat said; grep -qE 'not found|could not pick' said; }}")
 
         def backup_page(title):
             return [block.replace(PRINTED_TIME, good) for block in commands("operations/backup", title)]
@@ -70,8 +71,11 @@ def the_page_on_backups_runs_as_printed(context):
 @test(only_ours=True)
 def the_page_on_data_runs_as_printed(context):
     with on_call(context) as (_, runbook):
-        runbook.shell("nats kv add config --history 5 --marker-ttl 1m; holdwater bucket set config --authors on")
-        runbook.shell("nats kv put config flags.checkout off; nats kv put config flags.checkout on; nats kv put config other 1")
+        runbook.shell("nats kv add config --history 64 --marker-ttl 1m")
+        runbook.shell("holdwater bucket set config --authors on")
+        runbook.until_over()
+        for entry in "flags.checkout off", "flags.checkout on", "other 1":
+            runbook.shell(f"nats kv put config {entry}")
         runbook.shell("""echo '{"key":"flags.sale","value":"20%","expires":"2100-01-01T00:00:00Z"}' | holdwater bucket import config""")
 
         def run(title):

@@ -234,19 +234,32 @@ def runbook_for_streams_and_accounts(context):
 @test(only_ours=True)
 def runbook_for_a_scrub_and_a_stuck_consumer(context):
     with on_call(context) as (cluster, runbook), cluster["n1"].wire() as wire:
-        messages = create_filled(wire, "ORDERS", 3)
+        create_filled(wire, "ORDERS", 3)
         assert runbook.run("Bad sectors").count("no damage found") == 1
         assert runbook.run("Scrubbing").count("no damage found") == 3
 
         config = {"durable_name": "WORKER", "ack_policy": "explicit", "max_ack_pending": 1, "ack_wait": 3600 * 10**9}
         ask(wire, "CONSUMER.CREATE.ORDERS.WORKER", {"stream_name": "ORDERS", "config": config})
-        assert messages[0] in runbook.shell("nats consumer next ORDERS WORKER --no-ack --raw")
+
+        def has_delivered(seq):
+            """The answer to a pull may be late or lost, and then the message stays away for an hour."""
+            wire.request("$JS.API.CONSUMER.MSG.NEXT.ORDERS.WORKER", '{"batch":1,"expires":1000000000}', timeout=2)
+            return ask(wire, "CONSUMER.INFO.ORDERS.WORKER")["delivered"]["stream_seq"] == seq
+
+        until(lambda: has_delivered(1), "the first message")
         runbook.run("A consumer is stuck", 1)
-        assert ask(wire, "CONSUMER.INFO.ORDERS.WORKER")["config"]["metadata"]["holdwater.stuck_after"] == "5m"
+        ask(wire, "CONSUMER.INFO.ORDERS.WORKER", wanted=lambda info: info.get("config", {}).get("metadata", {}).get("holdwater.stuck_after") == "5m")
         runbook.shell(runbook.block("A consumer is stuck", 1).replace("=5m", "=1ms"))
         skip = r"WORKER has been stuck .* the ack of message 1,.*\n.*`(nats request .*?)`"
-        runbook.shell(until(lambda: re.search(skip, runbook.run("A consumer is stuck", codes=(0, 1, 2, 3))), "the finding")[1])
-        assert messages[1] in runbook.shell("nats consumer next ORDERS WORKER --no-ack --raw")
+        command = until(lambda: re.search(skip, runbook.run("A consumer is stuck", codes=(0, 1, 2, 3))), "the finding")[1]
+        assert not has_delivered(2)
+
+        def skips():
+            """The tool exits with 0 even if its request has found no leader."""
+            runbook.shell(command)
+            return has_delivered(2)
+
+        until(skips, "the second message")
 
 
 @test(only_ours=True)

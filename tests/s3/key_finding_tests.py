@@ -40,7 +40,9 @@ def repeated_refusals_of_a_key_are_a_warning(context):
         assert "key_refused" not in listed(server)
         until(lambda: log_in(server, shop) == "refused" and listed(server)["key_refused"] == 1)
         until_found(context, server, "key_refused", "key shop is refused again and again")
-        until(lambda: over_s3(servers, web) == "SignatureDoesNotMatch" and listed(server)["key_refused"] == 2)
+        # Both keys are tried, as a finding ends two minutes after the last refusal.
+        refusals = "refused", "SignatureDoesNotMatch"
+        until(lambda: (log_in(server, shop), over_s3(servers, web)) == refusals and listed(server)["key_refused"] == 2)
         for name in "shop", "web":
             key(server, f"revoke {name}")
         until(lambda: "key_refused" not in listed(server))
