@@ -65,7 +65,7 @@ def three_stuck_queues_are_notes_whose_steps_mend_them(context):
         finding = until_found(context, server, "consumer_stuck", "it has given up on 1 message")
         follow(server, home, finding, "nats consumer reset", "--force")
         assert fetch(wire, "mailer").data == b"mailer-0"
-        assert "consumer_stuck" not in listed(server)
+        until(lambda: "consumer_stuck" not in listed(server))
 
 
 @test(only_ours=True)

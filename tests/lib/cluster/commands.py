@@ -117,7 +117,13 @@ def follow(server, home, finding, start, *more, **values):
     user = "a" if program == "nats" else "sys"
     login = {"NATS_URL": server.url, "NATS_USER": user, "NATS_PASSWORD": user, "HOME": home}
     words = [ROOT / ".deps/nats", f"--timeout={HANG_S}s", *words] if program == "nats" else [server.binary, *words]
-    done = subprocess.run([*words, *more], env=os.environ | login, capture_output=True, text=True, timeout=HANG_S)
+
+    def attempt():
+        """The tool gives up if it meets an election."""
+        done = subprocess.run([*words, *more], env=os.environ | login, capture_output=True, text=True, timeout=HANG_S)
+        return not (done.returncode and re.search("temporarily unavailable|no responders", done.stderr)) and done
+
+    done = until(attempt, line)
     assert done.returncode == 0, done
     return done.stdout
 
