@@ -89,6 +89,9 @@ def an_export_and_its_import_keep_each_byte_and_header(context):
         assert set(entries(wire, "part")) == flags | {"flagship"}
         assert "without wildcards" in bucket(server, "export", "old", "--prefix", "flags.>", code=2).stderr
         assert "nats kv add none" in bucket(server, "import", "none", path, code=2).stderr
+        wire.api("STREAM.CREATE.OBJ_files", {"name": "OBJ_files", "subjects": ["$O.files.>"]})
+        said = bucket(server, "import", "files", path, code=2).stderr
+        assert "files is an object bucket" in said and "kv add" not in said, said
 
 
 @test()
@@ -161,7 +164,7 @@ def an_import_names_a_bad_line_and_takes_files_as_people_save_them(context):
             b'{"key":"b","vaule":"1"}': 'did you mean "value"',
             b'{"key":"b","value":"1","value":"2"}': "twice",
             b'{"key":"b","value":null}': "needs either",
-            b'{"key":"b","value":{"n":1}}': "text in quotes",
+            b'{"key":"b","value":{"n":1}}': "text in quotes: convert the file with jq -c 'if has",
             b'{"key":"b","value":"\xe4"}': "not UTF-8",
             b'{"key":"b","value":"\\ud800"}': "surrogate",
             b'{"key":"b","base64":"!"}': "not valid base64",

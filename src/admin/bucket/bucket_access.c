@@ -90,6 +90,18 @@ uint64_t bucket_message_bytes(const json_t *config, Slice subject, Slice headers
     return bytes + FILE_OVERHEAD + (headers.len ? FILE_HEADERS_OVERHEAD : 0);
 }
 
+/* The side's code is CODE_NO_STREAM only if no bucket of either kind has the name. */
+static bool fail_as_absent(Side *side, const char *name) {
+    if (succeeded(side_call(side, NULL, "STREAM.INFO.OBJ_%s", name))) {
+        side->code = 0;
+        return side_fail(side,
+                         "%s is an object bucket, and this command is for key-value buckets. "
+                         "Use an S3 tool or `nats object`",
+                         name);
+    }
+    return side_fail(side, "the account of this login has no key-value bucket %s", name);
+}
+
 bool kv_bucket_open(KvBucket *bucket, Side *side, const char *name) {
     bucket->side = side;
     bucket->name = name;
@@ -98,7 +110,7 @@ bool kv_bucket_open(KvBucket *bucket, Side *side, const char *name) {
     buf_printf(&bucket->stream, KV_STREAM_PREFIX "%s", name);
     bucket->info = side_call(side, NULL, "STREAM.INFO.%s", buf_text(&bucket->stream));
     if (!bucket->info && side->code == CODE_NO_STREAM)
-        return side_fail(side, "the account of this login has no key-value bucket %s", name);
+        return fail_as_absent(side, name);
     if (!bucket->info)
         return false;
     bucket->config = json_object_get(bucket->info, "config");

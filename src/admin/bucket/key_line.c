@@ -214,7 +214,8 @@ static bool has_half_surrogate_pair(Slice json) {
 static bool read_text(const Parser *parser, Field field, Slice json, Slice *out_text) {
     if (json.ptr[0] != '"')
         return refuse(parser->why, "\"%s\" takes text in quotes%s", FIELD_NAMES[field].ptr,
-                      field == FIELD_VALUE ? ": convert the file with jq -c '.value |= tostring'"
+                      field == FIELD_VALUE ? ": convert the file with jq -c 'if has(\"value\") "
+                                             "then .value |= tostring else . end'"
                                            : "");
     *out_text = json_unescape(slice_from(json.ptr + 1, json.len - 2), parser->arena);
     return out_text->len == json.len - 2 || !has_half_surrogate_pair(json) ||
