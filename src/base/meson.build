@@ -1,5 +1,6 @@
 base_sources = files(
-  'arena.c', 'assert.c', 'buf.c', 'decimal.c', 'hash.c', 'log.c', 'map.c', 'mem.c', 'name_order.c', 'near_name.c', 'nuid.c', 'rand.c', 'shared.c', 'slice.c', 'status.c', 'utf8.c', 'varint.c', 'wait.c',
+  'arena.c', 'assert.c', 'buf.c', 'decimal.c', 'hash.c', 'log.c', 'map.c', 'mem.c', 'name_order.c', 'near_name.c', 'nuid.c', 'rand.c', 'shared.c', 'shell_word.c',
+ 'slice.c', 'status.c', 'utf8.c', 'varint.c', 'wait.c',
 )
 # At -O1, which the tests use, gcc leaves a call of memcpy for each word that xxHash reads.
 base_args = get_option('optimization') == '1' and cc.get_id() == 'gcc' ? ['-O2'] : []

@@ -1,6 +1,7 @@
 #include "catalog/health/diagnosis_text.h"
 
 #include "base/mem.h"
+#include "base/shell_word.h"
 #include "catalog/health/risk_text.h"
 #include "proto/timefmt.h"
 

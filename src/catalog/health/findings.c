@@ -1,7 +1,6 @@
 #include "catalog/health/findings.h"
 
-#include <ctype.h>
-
+#include "base/shell_word.h"
 #include "base/sort.h"
 #include "proto/json_members.h"
 #include "stream/index/packed.h"
@@ -62,21 +61,6 @@ const char *findings_format_bytes(Findings *findings, uint64_t bytes) {
     for (; value >= 1024 && unit + 1 < sizeof units / sizeof units[0]; unit++)
         value /= 1024;
     return findings_format(findings, "%.1f %s", value, units[unit]).ptr;
-}
-
-void shell_word_write(Buf *out, Slice word) {
-    bool is_plain = true;
-
-    for (size_t i = 0; i < word.len; i++)
-        is_plain &= isalnum((unsigned char)word.ptr[i]) || memchr("-_.", word.ptr[i], 3);
-    if (is_plain) {
-        buf_append(out, word);
-        return;
-    }
-    buf_append_char(out, '\'');
-    for (size_t i = 0; i < word.len; i++)
-        buf_append(out, word.ptr[i] == '\'' ? LIT("'\\''") : slice_from(word.ptr + i, 1));
-    buf_append_char(out, '\'');
 }
 
 const char *findings_format_word(Findings *findings, Slice word) {

@@ -75,6 +75,3 @@ void findings_pack(Buf *out, const Findings *findings);
 
 /* Adds what that server has packed, up to the first malformed finding. */
 void findings_add_packed(Findings *findings, Slice server, Slice packed);
-
-/* Quotes it for a shell, if that is needed. */
-void shell_word_write(Buf *out, Slice word);

@@ -1,6 +1,6 @@
 #include "catalog/health/progress_text.h"
 
-#include "catalog/health/findings.h"
+#include "base/shell_word.h"
 #include "proto/json_members.h"
 #include "stream/call/jetstream_root.h"
 #include "stream/config/stuck_after.h"
@@ -35,6 +35,11 @@ void progress_write_cause(Buf *out, const ConsumerProgress *progress) {
         return;
     case PROGRESS_NO_WORKER:
         write_count(out, "no worker asks for its ", progress->ready);
+        if (progress->held_back)
+            buf_printf(out,
+                       ", and max_ack_pending holds back %llu of them behind message %llu, which "
+                       "has no ack",
+                       (unsigned long long)progress->held_back, seq);
         return;
     case PROGRESS_GAVE_UP:
         write_count(out, "it has given up on ", progress->given_up);
@@ -56,6 +61,8 @@ void progress_write_cause(Buf *out, const ConsumerProgress *progress) {
     }
     if (progress->held_back)
         write_count(out, ", and max_ack_pending holds back ", progress->held_back);
+    if (progress->is_unasked)
+        buf_append_lit(out, "; no worker asks for messages");
 }
 
 /* ---- next steps ---- */
@@ -90,7 +97,11 @@ static void write_skip(Buf *out, const ConsumerProgress *progress) {
     Buf subject = {0};
 
     write_ack_subject(&subject, progress);
-    buf_append_lit(out, "Read it with ");
+    buf_append(
+        out,
+        progress->is_unasked
+            ? LIT("Start its workers if they have stopped. If they run, read the message with ")
+            : LIT("Read it with "));
     write_message_command(out, "stream get", progress);
     buf_append_lit(out, ", and see the workers' logs. To skip it for good, run `nats request ");
     shell_word_write(out, buf_slice(&subject));

@@ -67,6 +67,10 @@ static uint64_t delivery_time(const Consumer *consumer, const PendingEntry *entr
     return minus_or_zero(entry->due_ns, (uint64_t)consumer_ack_wait(consumer, entry->deliveries));
 }
 
+static bool is_asked(const Consumer *consumer) {
+    return consumer->push ? push_is_active(consumer) : consumer->pull->count > 0;
+}
+
 /* A worker that is busy with what it has fetched asks for nothing, so it gets its ack wait too. */
 static Reason judge_ready(const Judge *judge) {
     const Consumer *consumer = judge->consumer;
@@ -79,10 +83,9 @@ static Reason judge_ready(const Judge *judge) {
         return (Reason){PROGRESS_DELAYED, since_ns, UINT64_MAX};
     const bool may_be_busy = !judge->has_limit && consumer->acks &&
                              consumer->acks->pending.count > consumer->acks->queued;
-    const bool is_asked = consumer->push ? push_is_active(consumer) : consumer->pull->count > 0;
-    return (Reason){is_asked ? PROGRESS_DELIVERING : PROGRESS_NO_WORKER, most(since_ns, paced_ns),
-                    judge->patience_ns +
-                        (may_be_busy ? (uint64_t)consumer_ack_wait(consumer, 1) : 0)};
+    return (Reason){
+        is_asked(consumer) ? PROGRESS_DELIVERING : PROGRESS_NO_WORKER, most(since_ns, paced_ns),
+        judge->patience_ns + (may_be_busy ? (uint64_t)consumer_ack_wait(consumer, 1) : 0)};
 }
 
 static Reason judge_oldest(const Judge *judge) {
@@ -184,10 +187,14 @@ static void describe_wait(const Judge *judge, ConsumerProgress *progress) {
     } else if (judge->oldest) {
         progress->message = describe_oldest(judge);
     }
-    /* Only this count leaves out the pulls of clients that have gone. */
-    if (progress->is_stuck && reason.state == PROGRESS_DELIVERING && consumer->pull &&
-        pull_count(consumer) == 0)
+    if (progress->is_stuck && consumer->pull)
+        (void)pull_count(consumer); /* it drops the pulls of clients that have gone */
+    if (is_asked(consumer))
+        return;
+    if (reason.state == PROGRESS_DELIVERING)
         progress->state = PROGRESS_NO_WORKER;
+    progress->is_unasked = reason.state == PROGRESS_FAILING ||
+                           (reason.state == PROGRESS_UNACKNOWLEDGED && progress->is_stuck);
 }
 
 bool consumer_progress(Consumer *consumer, ConsumerProgress *out_progress) {

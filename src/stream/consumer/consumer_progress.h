@@ -34,8 +34,9 @@ typedef struct ConsumerProgress {
     ProgressState state;
     uint64_t waited_ns; /* in that state, without progress */
     bool is_stuck;
-    bool has_limit;     /* an operator has said when it is stuck */
-    uint64_t ready;     /* messages that a worker could get now, max_ack_pending aside */
+    bool has_limit;  /* an operator has said when it is stuck */
+    bool is_unasked; /* a worker has not acknowledged the oldest message, and none asks for more */
+    uint64_t ready;  /* messages that a worker could get now, max_ack_pending aside */
     uint64_t held_back; /* new messages, while max_ack_pending is reached */
     uint64_t given_up;
     AwaitedMessage message;

@@ -108,6 +108,32 @@ static void a_bad_message_blocks_until_it_is_skipped(void **state) {
     rig_free(rig);
 }
 
+static void expect_remedy_begins(ProgressState state, const char *words) {
+    const ConsumerProgress progress = expect(state, true);
+    Buf text = {0};
+
+    progress_write_remedy(&text, &progress);
+    assert_true(slice_starts_with(buf_slice(&text), slice_of_text(words)));
+    buf_done(&text);
+}
+
+static void a_blocked_queue_without_a_worker_needs_a_worker_before_a_skip(void **state) {
+    begin(RETENTION_WORKQUEUE, "{" DURABLE ",\"max_ack_pending\":1,\"ack_wait\":" HOUR "}");
+    store("aaa");
+    fetch("1");
+    answer("1.1.1", "-NAK");
+    fetch("1");
+    expect_stuck_after(PATIENCE_MS, PROGRESS_FAILING,
+                       "message 1 was delivered 2 times without an ack, and max_ack_pending holds "
+                       "back 2 messages; no worker asks for messages");
+    expect_remedy_begins(PROGRESS_FAILING, "Start its workers");
+    fetch("1");
+    expect_remedy_begins(PROGRESS_FAILING, "Read it with");
+    rig_unsub(rig, "in");
+    expect_remedy_begins(PROGRESS_FAILING, "Start its workers");
+    rig_free(rig);
+}
+
 static void a_long_job_has_its_ack_wait_unless_a_limit_is_set(void **state) {
     begin(RETENTION_WORKQUEUE, "{" DURABLE ",\"max_ack_pending\":1,\"ack_wait\":" HOUR "}");
     store("aaa");
@@ -118,9 +144,9 @@ static void a_long_job_has_its_ack_wait_unless_a_limit_is_set(void **state) {
     assert_int_equal(progress.message.age_ns, (uint64_t)HOUR_MS / 2 * NS_PER_MS);
     assert_int_equal(progress.held_back, 2);
     create("W", "{" DURABLE ",\"max_ack_pending\":1,\"ack_wait\":" HOUR "," LIMIT("40m") "}");
-    expect_stuck_after(
-        600000, PROGRESS_UNACKNOWLEDGED,
-        "it waits for the ack of message 1, and max_ack_pending holds back 2 messages");
+    expect_stuck_after(600000, PROGRESS_UNACKNOWLEDGED,
+                       "it waits for the ack of message 1, and max_ack_pending holds back 2 "
+                       "messages; no worker asks for messages");
     answer("1.1.1", "+WPI");
     assert_true(expect(PROGRESS_UNACKNOWLEDGED, false).has_limit);
     rig_free(rig);
@@ -146,7 +172,9 @@ static void a_delayed_job_is_stuck_only_when_nobody_fetches_it_afterwards(void *
     rig_advance_ms(rig, HOUR_MS - 1);
     (void)expect(PROGRESS_DELAYED, false);
     rig_advance_ms(rig, 1);
-    expect_stuck_after(PATIENCE_MS, PROGRESS_NO_WORKER, "no worker asks for its 2 messages");
+    expect_stuck_after(PATIENCE_MS, PROGRESS_NO_WORKER,
+                       "no worker asks for its 2 messages, and max_ack_pending holds back 1 of "
+                       "them behind message 1, which has no ack");
     fetch("1");
     rig_advance_ms(rig, HOUR_MS - 1);
     (void)expect(PROGRESS_UNACKNOWLEDGED, false);
@@ -248,6 +276,7 @@ int main(void) {
         cmocka_unit_test(a_push_consumer_is_stuck_without_a_subscriber),
         cmocka_unit_test(a_worker_that_asks_but_takes_nothing_is_named),
         cmocka_unit_test(a_bad_message_blocks_until_it_is_skipped),
+        cmocka_unit_test(a_blocked_queue_without_a_worker_needs_a_worker_before_a_skip),
         cmocka_unit_test(a_long_job_has_its_ack_wait_unless_a_limit_is_set),
         cmocka_unit_test(a_slow_worker_with_a_backlog_is_not_stuck),
         cmocka_unit_test(a_delayed_job_is_stuck_only_when_nobody_fetches_it_afterwards),
