@@ -64,6 +64,7 @@ admin_sources = files(
   'restore/key_restore.c',
   'restore/key_writes.c',
   'restore/local_time.c',
+  'restore/removal_report.c',
   'restore/restore_command.c',
   'restore/stream_rename.c',
   'restore/stream_restore.c',

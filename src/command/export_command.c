@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "check/check_command.h"
 #include "command/operator_config.h"
+#include "command/removal/removal_list.h"
 #include "command/removal/removal_search.h"
 #include "command/repository_command.h"
 #include "command/store_key.h"
@@ -100,7 +101,7 @@ static bool prepare(Export *export) {
     RestorePoint *point = &export->search.point;
 
     *point = (RestorePoint){.has_time = export->at.ptr != NULL, .needs_key = true};
-    if (!export->search.name.len)
+    if (!export->search.name.len && (export->search.name.ptr || !export->wants_removals))
         return fail(export, "holdwater restore --stream needs a stream");
     if (point->has_time && time_parse(export->at, &point->time_ns) != OK)
         return fail(export, "--at takes a time such as 2026-12-01T09:00:00Z");
@@ -157,7 +158,10 @@ static bool explain_absence(Export *export) {
 static bool write_removals(Export *export) {
     Buf line = {0};
 
-    removal_search_run(&export->search, export->wish, &line);
+    if (export->search.name.len)
+        removal_search_run(&export->search, export->wish, &line);
+    else
+        removal_list_run(&export->search, &line);
     buf_append_char(&line, '\n');
     const bool is_written = put(&export->search, buf_slice(&line));
     buf_done(&line);

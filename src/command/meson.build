@@ -47,6 +47,7 @@ command_lib = static_library(
   'init/templates.c',
   'removal/entry_effects.c',
   'removal/log_rewind.c',
+  'removal/removal_list.c',
   'removal/removal_runs.c',
   'removal/removal_search.c',
   deploy_script,

@@ -4,6 +4,7 @@ import base64
 import contextlib
 import json
 import re
+import shlex
 import subprocess
 import tempfile
 from datetime import UTC, datetime, timedelta
@@ -11,7 +12,7 @@ from datetime import UTC, datetime, timedelta
 from lib.blackbox.backups import cli, pull
 from lib.blackbox.repositories import NEVER, SECRET, SMALL, TO, Site, back_up, flip, new_site, serve
 from lib.fake_s3 import FakeS3
-from lib.server import until
+from lib.server import Server, until
 from lib.wire import Wire
 from run import test
 
@@ -54,6 +55,64 @@ def values(wire, stream="KV_b"):
 
 def restore(site, *words, stream="KV_b", to=TO, code=0):
     return site.run("restore", to, "--stream", stream, "--to", site.server.url, "--work-dir", site.server.dir, *words, code=code)
+
+
+def list_removals(site, *words, to=TO, code=0):
+    return site.run("restore", to, "--deleted", "--to", site.server.url, "--work-dir", site.server.dir, *words, code=code)
+
+
+@test()
+def removals_are_listed_without_a_name_and_their_commands_preview_them(context):
+    with site_with_bucket(context) as (site, wire):
+        assert "has no backup" in list_removals(site, code=2)
+        put(wire, "abc")
+        for name in "it's", "KV_gone":
+            wire.api(f"STREAM.CREATE.{name}", {"name": name, "subjects": ["$KV.gone.>" if "KV" in name else name]})
+        wire.request("it's", "purged")
+        wire.request("$KV.gone.k", "v")
+        site.back_up()
+        assert "show no deletion" in list_removals(site)
+        put(wire, "ab", "", DELETE)
+        wire.api("STREAM.PURGE.it's")
+        wire.request("it's", "later")
+        wire.api("STREAM.DELETE.KV_gone")
+        plain = f"{site.server.dir}/plain"
+        site.back_up(), site.back_up(to=plain)
+
+        shown = list_removals(site)
+        rows = re.findall(r"(?m)^(.*)\n  at .* ago\)\n  holdwater restore --stream (.*)$", shown)
+        assert [row for row, _ in rows] == ["KV_gone: the deletion of the bucket", "it's: 1 purge", "KV_b: 2 deletes (a, b)"], shown
+        for (_, command), preview in zip(rows, ("1 key (k)", "1 message", "2 to put"), strict=True):
+            stream, *words = shlex.split(command)
+            assert preview in restore(site, *words, stream=stream)
+        assert set(values(wire)) == {"c"} and "error" in wire.api("STREAM.INFO.KV_gone")
+        removals = list_removals(site, "--json", to=plain)["removals"]
+        assert list_removals(site, "--json", "--at", removals[1]["last"])["removals"] == removals[1:]
+
+        said = restore(site, "--dry-run", stream="gone", code=2)
+        assert "have no stream gone" in said and "--stream KV_gone" in said and "show no" not in said, said
+        assert "--stream KV_b" in restore(site, "--dry-run", stream="b", code=2)
+        assert "a bucket of that name" not in restore(site, "--dry-run", stream="typo", code=2)
+
+
+@test()
+def the_list_has_only_the_account_of_the_login_and_names_the_rest_of_a_long_one(context):
+    users = ", ".join(f"{name}: {{jetstream: enabled, users: [{{user: {name}, password: p}}]}}" for name in ("A", "AB"))
+    with Server(context.binary, f"accounts {{ {users} }}\nno_auth_user: A\n") as server, FakeS3(f"{server.dir}/s3") as s3:
+        site = Site(server, s3)
+        other = server.url.replace("//", "//AB:p@")
+        for words in ["add", "THEIRS", "--subjects", "t", "--defaults"], ["rm", "THEIRS", "--force"]:
+            subprocess.run([cli(), "--server", other, "--timeout", "4m", "stream", *words], env=site.env, capture_output=True, check=True)
+        with Wire(server.port) as wire:
+            for number in range(21):
+                wire.api(f"STREAM.CREATE.S{number}", {"name": f"S{number}"})
+                wire.api(f"STREAM.DELETE.S{number}")
+        site.back_up()
+        shown = list_removals(site)
+        assert shown.count("the deletion") == 20, shown
+        rest = list_removals(site, "--at", re.search(r"add --at (\S+)", shown)[1])
+        assert re.findall(r"(\w+): the deletion", rest) == ["S0"], rest
+        assert [one["stream"] for one in list_removals(site, "--json", "--to", other)["removals"]] == ["THEIRS"]
 
 
 @test()
@@ -161,6 +220,8 @@ def a_gap_or_damage_is_never_taken_for_the_absence_of_a_removal(context):
         site.back_up()
         said = restore(site, code=2)
         assert "lacks the stream's log" in said and "damaged or incomplete" in said and "show no" not in said, said
+        said = list_removals(site, code=1)
+        assert "lacks the log" in said and "may be missing" in said and "GONE: the deletion" in said, said
         assert "1 messages" in restore(site, stream="GONE", code=1)
 
     with site_with_bucket(context) as (site, wire):
@@ -173,6 +234,8 @@ def a_gap_or_damage_is_never_taken_for_the_absence_of_a_removal(context):
         for chunk in (file for file in new if "log" in file.name):
             flip(chunk, 0)
         said = restore(site, "--force", code=2)
+        assert "/chunks/" in said and "show no" not in said, said
+        said = list_removals(site, code=1)
         assert "/chunks/" in said and "show no" not in said, said
         next(file for file in new if file.parent.name == "manifests").unlink()
         said = restore(site, "--force", code=2)

@@ -1,8 +1,11 @@
 """The everyday commands of the manual run as printed, on init's cluster and in the shell of its env.sh."""
 
 import re
+import time
+from base64 import b64encode
 
 from lib.cluster.replicas import create_filled, messages_of, until_on
+from lib.cluster.rig import ask, store
 from lib.cluster.runbook import on_call
 from lib.paths import ROOT
 from lib.server import until
@@ -45,6 +48,9 @@ def the_page_on_backups_runs_as_printed(context):
 
         checked = runbook.shell(*backup_page("Check the backups"))
         assert checked.count("backed up to") == 3 and "KV_config" in checked, checked
+        listed = runbook.shell(*backup_page("Undo a mistake"))
+        assert "ORDERS: the deletion of the stream" in listed and "KV_config: 1 delete (flags.search)" in listed, listed
+        assert "1 object (cat.jpg)" in runbook.shell(re.search(r"holdwater restore --stream OBJ_photos .*", listed)[0])
         deleted, overwritten = backup_page("Put keys back")
         runbook.shell(f"{{\n{deleted}}} <<<yes")
         until(lambda: runbook.shell("nats kv get config flags.search --raw").strip() == "v2", "the deleted key")
@@ -57,6 +63,22 @@ def the_page_on_backups_runs_as_printed(context):
         assert messages_of(wire, "ORDERS") == messages
         for bucket in "photos-old", "invoices":
             assert "cat.jpg" in runbook.shell(f"nats object ls {bucket}")
+
+        create_filled(wire, "EVENTS", 3, duplicate_window=10**9)
+        store(wire, "EVENTS", "purged")
+        runbook.shell("nats stream purge EVENTS --force")
+        window_end = time.time() + 1
+        later = store(wire, "EVENTS", "later")["seq"]
+        copy, append, tidy = backup_page("Get purged messages back")
+        assert re.search(r"(?m)^first \d$", "".join(map(runbook.shell, copy.splitlines())))
+        until(lambda: time.time() > window_end, "the end of the duplicate window")
+        runbook.shell(append)
+        last = {"last_by_subj": "EVENTS"}
+        ask(wire, "STREAM.MSG.GET.EVENTS", last, lambda got: got.get("message", {}).get("data") == b64encode(b"purged").decode())
+        for line in tidy.splitlines():
+            runbook.shell(line)
+        info = ask(wire, "STREAM.INFO.EVENTS", None, lambda got: "config" in got and not got["config"].get("sources"))
+        assert info["state"]["first_seq"] <= later < info["state"]["last_seq"], info
 
         (gather,) = backup_page("Backups in a folder")
         target = re.search(r"backed up to (\S+)/", checked)[1]

@@ -185,6 +185,8 @@ def a_removal_is_found_in_another_backup_than_a_stale_and_a_damaged_one(context)
         back_up_alone(n2)
         for chunk in back_up_alone(n3).glob("chunks/*/*log*"):
             chunk.unlink()
+        said = restore(context, n1, *bucket[:2], "--deleted", code=1)
+        assert "n3/chunks" in said and said.count("KV_b: the deletion of the bucket") == 1, said
         said = restore(context, n1, *bucket, code=1)
         assert "n3/chunks" in said and "from the backup of n2" in said and "2 keys (early, late)" in said, said
         assert get(wire, "late") == b"v"

@@ -141,18 +141,38 @@ static json_t *search(CopyChoice *choice, const char *until, bool if_deleted) {
     return found;
 }
 
+json_t *copy_choice_list(CopyChoice *choice, const char *until) {
+    return search(choice, until, false);
+}
+
 static const json_t *latest_of(const json_t *found) {
     return json_array_get(json_object_get(found, "removals"), 0);
+}
+
+static void write_similar(Buf *out, const json_t *found) {
+    if (json_object_get(found, "unknown") && json_object_get(found, "similar"))
+        buf_printf(out, "\nThey have a bucket of that name. For that, give --stream %s",
+                   text_of(found, "similar"));
 }
 
 static void write_none_found(Buf *out, const CopyChoice *choice, const json_t *found) {
     if (json_object_get(found, "unsure")) {
         buf_append_lit(out, "the backups are damaged or incomplete, so they do not tell when it "
                             "was removed. Give a time with --at");
+        write_similar(out, found);
         return;
     }
     if (!json_object_get(found, "end")) {
         buf_append_lit(out, "the target has no backup");
+        return;
+    }
+    if (json_object_get(found, "unknown") && !choice->passed) {
+        buf_printf(out, "the backups have no stream %s in account %s, up to ", choice->stream,
+                   choice->account);
+        copy_preview_write_time(out, text_of(found, "end"));
+        write_similar(out, found);
+        buf_append_lit(out, "\n`holdwater restore --deleted` lists what was removed. For a newer "
+                            "stream, run `holdwater backup --cluster` first");
         return;
     }
     buf_printf(out, "the backups show no deletion, purge or delete%s\n  from ",

@@ -32,6 +32,9 @@ CopyState copy_choice_last(CopyChoice *choice);
 /* until may be NULL. False: the side's error says why there is no useful copy. */
 bool copy_choice_before_removal(CopyChoice *choice, const char *until);
 
+/* With no stream chosen, this lists the removals of the account. NULL: the side's error is set. */
+json_t *copy_choice_list(CopyChoice *choice, const char *until);
+
 /* Adds the removals and problems of the searches to the reader's head, which then exists. */
 void copy_choice_finish(CopyChoice *choice);
 void copy_choice_done(CopyChoice *choice);

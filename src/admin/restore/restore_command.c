@@ -7,6 +7,7 @@
 #include "admin/restore/copy_choice.h"
 #include "admin/restore/copy_preview.h"
 #include "admin/restore/local_time.h"
+#include "admin/restore/removal_report.h"
 #include "admin/restore/stream_restore.h"
 #include "cli/printable.h"
 #include "io/clock.h"
@@ -55,28 +56,34 @@ static bool may_put_keys(const RestoreCommand *command) {
            !flag_is_given(command->arguments, "replicas");
 }
 
-/* Returns the mistake, or NULL. */
-static const char *read_flags(RestoreCommand *command, const Arguments *arguments) {
+/* These flags are those of both forms. Returns the mistake, or NULL. */
+static const char *read_common_flags(RestoreCommand *command, const Arguments *arguments) {
+    const bool has_folder = command->admin.operator_dir || getenv("HOLDWATER_OPERATOR_DIR");
+
     command->admin.side.urls = flag_text(arguments, "to");
     command->target = arguments->words.len ? arguments->words.at[0] : NULL;
-    command->stream = command->keys.stream = flag_text(arguments, "stream");
     command->account = flag_text(arguments, "account");
-    command->as = flag_text(arguments, "as");
     command->json = flag_text(arguments, "json");
-    command->keys.keys = flag_text(arguments, "keys");
-    command->keys.is_forced = flag_is_given(arguments, "force");
-    command->keys.is_json = command->json != NULL;
-    command->wants_deleted = command->keys.only_absent = flag_is_given(arguments, "deleted");
-    command->is_dry_run = command->keys.is_dry_run = flag_is_given(arguments, "dry-run");
-    const bool has_folder = command->admin.operator_dir || getenv("HOLDWATER_OPERATOR_DIR");
     if (flag_is_given(arguments, "config") ? command->target != NULL
                                            : !command->target && !has_folder)
         return "give either TARGET or -c FILE";
+    return read_time(command, flag_text(arguments, "at"));
+}
+
+/* Returns the mistake, or NULL. */
+static const char *read_flags(RestoreCommand *command, const Arguments *arguments) {
+    command->stream = command->keys.stream = flag_text(arguments, "stream");
+    command->as = flag_text(arguments, "as");
+    command->keys.keys = flag_text(arguments, "keys");
+    command->keys.is_forced = flag_is_given(arguments, "force");
+    command->keys.is_json = flag_is_given(arguments, "json");
+    command->wants_deleted = command->keys.only_absent = flag_is_given(arguments, "deleted");
+    command->is_dry_run = command->keys.is_dry_run = flag_is_given(arguments, "dry-run");
     if (command->keys.keys && (command->as || flag_is_given(arguments, "replicas")))
         return "--keys writes to the live bucket, so it takes neither --as nor --replicas";
     if (command->keys.is_forced && !command->keys.keys && !may_put_keys(command))
         return "--force is for putting keys back into a live key-value bucket";
-    return read_time(command, flag_text(arguments, "at"));
+    return read_common_flags(command, arguments);
 }
 
 /* Empty: not known, as the user may not ask. */
@@ -280,6 +287,15 @@ static void disable_rules(const RestoreCommand *command) {
         stderr);
 }
 
+static bool connect_and_choose(RestoreCommand *command) {
+    if (!check_future(command) || !admin_connect(&command->admin, ADMIN_APP) ||
+        !choose_account(command))
+        return false;
+    command->choice = (CopyChoice){&command->admin.side, &command->reader, command->arguments,
+                                   command->stream, command->account};
+    return true;
+}
+
 static bool run(RestoreCommand *command) {
     Side *to = &command->admin.side;
 
@@ -287,11 +303,8 @@ static bool run(RestoreCommand *command) {
     if (!stream_rename_init(&command->rename, command->stream,
                             command->as ? command->as : command->stream))
         return side_fail(to, "the name is not valid: use letters, digits, - and _");
-    if (!check_future(command) || !admin_connect(&command->admin, ADMIN_APP) ||
-        !choose_account(command))
+    if (!connect_and_choose(command))
         return false;
-    command->choice =
-        (CopyChoice){to, &command->reader, command->arguments, command->stream, command->account};
     if (command->keys.keys)
         return put_keys(command);
     if (succeeded(side_call(to, NULL, "STREAM.INFO.%s", command->rename.name.ptr))) {
@@ -388,6 +401,16 @@ static int finish(RestoreCommand *command, const char *error) {
     return error || has_problems ? INCOMPLETE : RESTORED;
 }
 
+static void command_done(RestoreCommand *command) {
+    copy_choice_done(&command->choice);
+    buf_done(&command->at);
+    backup_reader_close(&command->reader);
+    stream_rename_done(&command->rename);
+    json_decref(command->login);
+    admin_close(&command->admin);
+    (void)nats_CloseAndWait(SIDE_CLOSE_MS);
+}
+
 int restore_command_run(const Arguments *arguments) {
     RestoreCommand command = {.admin = admin_from_flags(arguments, "holdwater restore"),
                               .arguments = arguments,
@@ -403,12 +426,48 @@ int restore_command_run(const Arguments *arguments) {
     }
     const char *error = run(&command) ? NULL : buf_text(&command.admin.error);
     const int code = finish(&command, error);
-    copy_choice_done(&command.choice);
-    buf_done(&command.at);
-    backup_reader_close(&command.reader);
-    stream_rename_done(&command.rename);
-    json_decref(command.login);
-    admin_close(&command.admin);
-    (void)nats_CloseAndWait(SIDE_CLOSE_MS);
+    command_done(&command);
+    return code;
+}
+
+/* ---- the removals of all streams ---- */
+
+/* What the search has found becomes the reader's head. */
+static bool list_removals(RestoreCommand *command) {
+    Side *to = &command->admin.side;
+
+    to->error = &command->admin.error;
+    if (!connect_and_choose(command))
+        return false;
+    const json_t *found = command->reader.head =
+        copy_choice_list(&command->choice, time_given(command));
+    if (!found)
+        return false;
+    print_warnings(command, "problems");
+    if (!json_object_get(found, "end"))
+        return side_fail(to, json_object_get(found, "unsure") ? "no backup can be read"
+                                                              : "the target has no backup");
+    return command->json || removal_report_print(to, command->account, found);
+}
+
+int restore_list_run(const Arguments *arguments) {
+    RestoreCommand command = {.admin = admin_from_flags(arguments, "holdwater restore"),
+                              .arguments = arguments};
+    const char *mistake = read_common_flags(&command, arguments);
+
+    if (mistake)
+        return arguments_refuse(arguments, "%s", mistake);
+    const char *error = list_removals(&command) ? NULL : buf_text(&command.admin.error);
+    const bool has_problems = json_array_size(json_object_get(command.reader.head, "problems")) > 0;
+    if (command.json) {
+        json_auto_t *report = json_pack("{ss*}", "error", error);
+        json_object_update_missing(report, command.reader.head);
+        (void)json_dumpf(report, stdout, JSON_COMPACT);
+        (void)putchar('\n');
+    } else if (error) {
+        print_safely(stderr, "holdwater: restore: %s\n", error);
+    }
+    const int code = error ? NOT_RESTORED : has_problems ? INCOMPLETE : RESTORED;
+    command_done(&command);
     return code;
 }

@@ -7,3 +7,5 @@
 enum { RESTORED, INCOMPLETE, NOT_RESTORED };
 
 int restore_command_run(const Arguments *arguments);
+/* `holdwater restore --deleted`, without a stream. */
+int restore_list_run(const Arguments *arguments);

@@ -135,6 +135,16 @@ void removal_runs_add(RemovalRuns *runs, const Effect *effect) {
     }
 }
 
+int removal_runs_compare(const RemovalRuns *a, const RemovalRuns *b) {
+    const Removal *one = &a->latest, *other = &b->latest;
+
+    if (a->has_latest != b->has_latest)
+        return a->has_latest ? 1 : -1;
+    if (one->last_ns != other->last_ns)
+        return one->last_ns > other->last_ns ? 1 : -1;
+    return (one->first_ns < other->first_ns) - (one->first_ns > other->first_ns);
+}
+
 void removal_runs_done(RemovalRuns *runs) {
     mem_free(runs->deleted);
     runs->deleted = NULL;

@@ -38,5 +38,8 @@ void removal_runs_add(RemovalRuns *runs, const Effect *effect);
 void removal_runs_reach(RemovalRuns *runs, int64_t time_ns);
 /* Earlier effects may well belong to the latest removal. */
 bool removal_runs_is_unfinished(const RemovalRuns *runs);
+/* Compares what two replicas tell, one of which may have lagged and lack the last deletes. Above 0:
+ * the latest removal of a is later or longer. */
+int removal_runs_compare(const RemovalRuns *a, const RemovalRuns *b);
 /* Leaves the results. */
 void removal_runs_done(RemovalRuns *runs);

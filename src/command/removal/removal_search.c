@@ -1,9 +1,8 @@
 #include "command/removal/removal_search.h"
 
 #include "base/bytes.h"
-#include "command/removal/log_rewind.h"
-#include "command/removal/removal_runs.h"
 #include "io/clock.h"
+#include "proto/bucket.h"
 #include "proto/json_members.h"
 #include "proto/subject.h"
 #include "proto/timefmt.h"
@@ -13,8 +12,7 @@ enum {
     /* Behind the latest removal, the search goes on for others up to the first of these limits. */
     OTHERS_S_MAX = 24 * 3600,
     OTHERS_BYTES_MAX = 1024 * 1024 * 1024,
-    ROUND_S_MAX = 5,        /* the backups of one round end so close together */
-    SAME_REACH_S_MAX = 3600 /* and the backups of two servers reach equally far back */
+    SAME_REACH_S_MAX = 3600 /* the backups of two servers reach equally far back */
 };
 
 /* This is what one server's log tells. */
@@ -32,7 +30,8 @@ typedef struct RemovalSearch {
     StreamSearch *search;
     RemovalWish wish;
     int64_t until_ns;
-    Buf catalog_key;
+    bool is_known;                /* to any server's catalog */
+    Buf similar;                  /* the stream of a bucket that has the name asked for */
     Findings best;                /* end_ns 0: none yet */
     int64_t exists_ns, absent_ns; /* the newest backups with and without the stream */
     int64_t vouched_ns;           /* the end of the newest log that leaves no doubt */
@@ -55,7 +54,78 @@ static int64_t seconds_before(int64_t time_ns, int seconds) {
     return time_ns - (int64_t)seconds * NS_PER_S;
 }
 
+/* ---- shared with the list of all streams ---- */
+
+Slice removal_deleted_stream(const Record *deletion, Slice account) {
+    const Slice key = deletion->subject;
+
+    if (key.len <= account.len || !slice_starts_with(key, account) || key.ptr[account.len] != ' ')
+        return (Slice){0};
+    const Slice name = slice_from_at(key, account.len + 1);
+    return memchr(name.ptr, ' ', name.len) ? (Slice){0} : name; /* only an account has blanks */
+}
+
+bool removal_is_in_reach(const LogRewind *rewind, int64_t time_ns, uint64_t bytes_to_latest) {
+    return time_ns > seconds_before(rewind->end_ns, OTHERS_S_MAX) &&
+           rewind->bytes - bytes_to_latest < OTHERS_BYTES_MAX;
+}
+
+Status removal_rewind(StreamSearch *search, LogRewind *rewind, const Repositories *all,
+                      Repository *own) {
+    CLEANUP(path_free) char *folder = path_join(search->work_dir, "log-search");
+    RestoreChoice choice;
+    Buf why = {0};
+    const Status status = restore_choose(all, own, stream_search_wish(search), &why, &choice);
+
+    if (status == ERR_EXISTS)
+        buf_printf(&search->problems, "%s\n", buf_text(&why));
+    buf_done(&why);
+    if (status == OK)
+        log_rewind_repository(rewind, all, own, &choice, folder);
+    return status;
+}
+
+void removal_take_damages(StreamSearch *search, LogRewind *rewind, const char *server) {
+    for (Slice lines = buf_slice(&rewind->damages), line;
+         lines.len && slice_cut(&lines, '\n', &line);)
+        buf_printf(&search->problems, "backup of %s: %.*s\n", server, SLICE_ARG(line));
+    buf_done(&rewind->damages);
+}
+
+void removal_write_gap(Buf *out, const char *server, const char *log, int64_t from_ns,
+                       int64_t to_ns) {
+    buf_printf(out, "backup of %s: it lacks the %s ", server, log);
+    if (from_ns) {
+        buf_append_lit(out, "after ");
+        time_write(out, from_ns);
+        buf_append_lit(out, " and ");
+    }
+    buf_append_lit(out, "before ");
+    time_write(out, to_ns);
+    buf_append_char(out, '\n');
+}
+
+void removal_write_members(Buf *out, const Removal *removal) {
+    json_add_time(out, "point", removal->first_ns - 1);
+    json_add_time(out, "last", removal->last_ns);
+    json_add_u64(out, "deletes", removal->deletes);
+    json_add_u64(out, "purges", removal->purges);
+    json_add_bool(out, "stream_deleted", removal->is_deletion);
+    name_sample_write(out, &removal->sample);
+}
+
 /* ---- one server ---- */
+
+/* stream is one of the account's. */
+static void note_similar(RemovalSearch *owner, Slice stream) {
+    const Slice bucket = bucket_is_kv_stream(stream)
+                             ? slice_from_at(stream, strlen(KV_STREAM_PREFIX))
+                         : bucket_is_object_stream(stream) ? bucket_of_object_stream(stream)
+                                                           : (Slice){0};
+
+    if (!owner->similar.len && bucket.len && slice_equal(bucket, owner->search->name))
+        buf_append(&owner->similar, stream);
+}
 
 static void take_effect(Reading *reading, const Effect *effect) {
     const Slice filter = reading->owner->wish.filter;
@@ -74,7 +144,7 @@ static void note_time(Reading *reading, int64_t time_ns) {
 
 /* False: it is known. A single server writes a deletion twice. */
 static bool add_group(Reading *reading, uint32_t group) {
-    reading->found.is_known = true;
+    reading->found.is_known = reading->owner->is_known = true;
     return !map64_put(&reading->groups, group, reading);
 }
 
@@ -94,15 +164,7 @@ static void on_gap(LogRewind *rewind, int64_t from_ns, int64_t to_ns) {
         (reading->found.runs.is_open && !removal_runs_is_unfinished(&reading->found.runs)))
         return;
     reading->found.has_gap = true;
-    buf_printf(&owner->gaps, "backup of %s: it lacks the stream's log ", reading->server);
-    if (from_ns) {
-        buf_append_lit(&owner->gaps, "after ");
-        time_write(&owner->gaps, from_ns);
-        buf_append_lit(&owner->gaps, " and ");
-    }
-    buf_append_lit(&owner->gaps, "before ");
-    time_write(&owner->gaps, to_ns);
-    buf_append_char(&owner->gaps, '\n');
+    removal_write_gap(&owner->gaps, reading->server, "stream's log", from_ns, to_ns);
     if (to_ns > owner->doubted_ns)
         owner->doubted_ns = to_ns;
 }
@@ -120,6 +182,9 @@ static bool on_catalog(LogRewind *rewind, const StoreSummary *summary, int64_t t
     RemovalSearch *owner = reading->owner;
     const StreamSummary *stream = find_stream(owner->search, summary);
 
+    for (size_t i = 0; i < summary->streams.len; i++)
+        if (slice_equal(summary->streams.at[i]->account, owner->search->account))
+            note_similar(owner, summary->streams.at[i]->name);
     if (stream)
         reading->found.has_replica |= store_summary_holds(summary, stream, summary->store);
     if (rewind->bytes) { /* a stream that only this backup knows was deleted in the gap after it */
@@ -163,7 +228,9 @@ static void on_record(LogRewind *rewind, const Record *record) {
         while (transaction_cut_part(&rest, &part))
             take_entry(reading, &part);
     } else if (record->type == RECORD_STREAM_DELETE) {
-        if (slice_equal(record->subject, buf_slice(&reading->owner->catalog_key)) &&
+        const Slice name = removal_deleted_stream(record, reading->owner->search->account);
+        note_similar(reading->owner, name);
+        if (slice_equal(name, reading->owner->search->name) &&
             bytes_cut_u32(&rest.payload, &group) && group)
             take_deletion(reading, group, record->time_ns);
     } else if (!record_is_note(record)) {
@@ -182,8 +249,8 @@ static bool on_segment(LogRewind *rewind, int64_t time_ns) {
         reading->bytes_to_latest = rewind->bytes;
         return runs->is_open || time_ns >= reading->floor_ns;
     }
-    return time_ns >= reading->floor_ns && time_ns > seconds_before(rewind->end_ns, OTHERS_S_MAX) &&
-           rewind->bytes - reading->bytes_to_latest < OTHERS_BYTES_MAX;
+    return time_ns >= reading->floor_ns &&
+           removal_is_in_reach(rewind, time_ns, reading->bytes_to_latest);
 }
 
 static const RewindOps ops = {on_catalog, on_record, on_gap, on_segment};
@@ -195,16 +262,11 @@ static bool leaves_no_doubt(const Findings *found) {
     return found->end_ns && !found->has_gap && (found->has_replica || !found->is_known);
 }
 
-/* A replica may have lagged, and lack the last deletes or all of them. */
 static bool is_better(const Findings *a, const Findings *b) {
-    const Removal *one = &a->runs.latest, *other = &b->runs.latest;
+    const int order = removal_runs_compare(&a->runs, &b->runs);
 
-    if (a->runs.has_latest != b->runs.has_latest)
-        return a->runs.has_latest;
-    if (one->last_ns != other->last_ns)
-        return one->last_ns > other->last_ns;
-    if (one->first_ns != other->first_ns)
-        return one->first_ns < other->first_ns;
+    if (order)
+        return order > 0;
     return leaves_no_doubt(a) != leaves_no_doubt(b) ? leaves_no_doubt(a) : a->end_ns > b->end_ns;
 }
 
@@ -234,11 +296,7 @@ static void reading_end(Reading *reading) {
         owner->vouched_ns = found->end_ns;
     if (is_better(found, &owner->best))
         owner->best = *found;
-    for (Slice lines = buf_slice(&rewind->damages), line;
-         lines.len && slice_cut(&lines, '\n', &line);)
-        buf_printf(&owner->search->problems, "backup of %s: %.*s\n", reading->server,
-                   SLICE_ARG(line));
-    buf_done(&rewind->damages);
+    removal_take_damages(owner->search, rewind, reading->server);
     map64_done(&reading->groups);
     vec_done(&reading->effects);
 }
@@ -252,42 +310,24 @@ static void visit_plain(BackupVisitor *visitor, const char *path, const char *se
 
 static bool visit_repository(BackupVisitor *visitor, const Repositories *all, Repository *own) {
     RemovalSearch *owner = CONTAINER_OF(visitor, RemovalSearch, visitor);
-    StreamSearch *search = owner->search;
-    CLEANUP(path_free) char *folder = path_join(search->work_dir, "log-search");
-    RestoreChoice choice;
-    Buf why = {0};
-    const Status status = restore_choose(all, own, stream_search_wish(search), &why, &choice);
+    Reading reading =
+        reading_begin(owner, own->folder, own->backups.len ? own->backups.at[0].time_ns : 0);
+    const Status status = removal_rewind(owner->search, &reading.rewind, all, own);
 
-    if (status == ERR_EXISTS) {
-        buf_printf(&search->problems, "%s\n", buf_text(&why));
+    if (status == ERR_EXISTS)
         owner->best = (Findings){0};
-    }
-    buf_done(&why);
     if (status != OK)
         return status != ERR_EXISTS;
-    Reading reading = reading_begin(owner, own->folder, own->backups.at[0].time_ns);
-    log_rewind_repository(&reading.rewind, all, own, &choice, folder);
     reading_end(&reading);
     return owner->exists_ns <= owner->absent_ns;
 }
 
 /* ---- the result ---- */
 
-static void write_removal(Buf *out, const Removal *removal) {
-    buf_append_char(out, '{');
-    json_add_time(out, "point", removal->first_ns - 1);
-    json_add_time(out, "last", removal->last_ns);
-    json_add_u64(out, "deletes", removal->deletes);
-    json_add_u64(out, "purges", removal->purges);
-    json_add_bool(out, "stream_deleted", removal->is_deletion);
-    name_sample_write(out, &removal->sample);
-    buf_append_char(out, '}');
-}
-
 /* True: the problems say why the result may be wrong. */
 static bool note_doubts(RemovalSearch *owner) {
     const Findings *best = &owner->best;
-    const int slack_s = best->runs.has_latest ? ROUND_S_MAX : 0;
+    const int slack_s = best->runs.has_latest ? BACKUP_ROUND_S_MAX : 0;
     StreamSearch *search = owner->search;
 
     if (best->has_gap || owner->vouched_ns < seconds_before(owner->doubted_ns, slack_s)) {
@@ -306,8 +346,9 @@ static void write_result(RemovalSearch *owner, Buf *out) {
 
     buf_append_lit(out, "{\"removals\":[");
     for (size_t i = 0; !exists && best->runs.has_latest && i <= best->runs.other_count; i++) {
-        buf_append(out, i ? LIT(",") : LIT(""));
-        write_removal(out, i ? &best->runs.others[i - 1] : &best->runs.latest);
+        buf_append(out, i ? LIT(",{") : LIT("{"));
+        removal_write_members(out, i ? &best->runs.others[i - 1] : &best->runs.latest);
+        buf_append_char(out, '}');
     }
     buf_append_char(out, ']');
     if (best->end_ns) {
@@ -315,6 +356,8 @@ static void write_result(RemovalSearch *owner, Buf *out) {
         json_add_time(out, "end", best->end_ns);
     }
     json_add_true_if(out, "exists", exists);
+    json_add_true_if(out, "unknown", !owner->is_known);
+    json_add_text_unless_empty(out, "similar", buf_slice(&owner->similar));
     json_add_true_if(out, "unsure", !exists && note_doubts(owner));
     stream_search_write_lines(out, "problems", buf_slice(&owner->search->problems));
     buf_append_char(out, '}');
@@ -326,10 +369,8 @@ void removal_search_run(StreamSearch *search, RemovalWish wish, Buf *out) {
                            wish,
                            search->point.has_time ? search->point.time_ns : INT64_MAX};
 
-    buf_printf(&owner.catalog_key, "%.*s %.*s", SLICE_ARG(search->account),
-               SLICE_ARG(search->name));
     stream_search_visit(search, &owner.visitor);
     write_result(&owner, out);
-    buf_done(&owner.catalog_key);
+    buf_done(&owner.similar);
     buf_done(&owner.gaps);
 }
