@@ -485,8 +485,14 @@ bool stream_admit(Stream *stream, const Record *draft, const PubHeaders *ask,
     if (out_verdict->is_duplicate ||
         (api_failed(out_verdict->error) && !is_late_verdict(out_verdict)))
         return false;
-    ApiError error = api_failed(out_verdict->error) ? check_server(stream, draft) /* counted once */
-                                                    : stream_check_server(stream, draft);
+    ApiError error = check_server(stream, draft);
+    /* A refusal would tell a client that retries that its stored message is not there. */
+    if (api_failed(error) && ask &&
+        find_msg_id(stream, ask, draft->time_ns, &out_verdict->duplicate_seq)) {
+        out_verdict->is_duplicate = true;
+        return false;
+    }
+    stream->failed_writes += api_failed(error) && !api_failed(out_verdict->error); /* only once */
     if (!api_failed(error) && stream_is_object_store(stream))
         error = upload_check(stream, draft);
     if (!api_failed(error) && ask && ask->lease.len)
