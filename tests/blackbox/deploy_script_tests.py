@@ -99,6 +99,19 @@ def deploy_restarts_one_server_at_a_time_and_goes_on_where_it_stopped(context):
 
 
 @test()
+def deploy_keeps_a_configuration_that_init_has_not_written(context):
+    with Site(context) as site:
+        etc = site.path / "hosts/d/etc/holdwater"
+        etc.mkdir(parents=True)
+        (etc / "holdwater.conf").write_text("jetstream { key: by-hand }")
+        site.init("--add-host=d")
+        for _ in range(2):
+            site.deploy("--package", "a b.deb", "d")
+            (site.path / "hosts/d/active").unlink()
+        assert [path.name for path in etc.iterdir() if "by-hand" in path.read_text()] == ["holdwater.conf.before-init"]
+
+
+@test()
 def deploy_upgrades_and_restores(context):
     with Site(context) as site:
         site.common("max_payload: 2MB")

@@ -13,6 +13,7 @@ unless you have named hosts. It stops at the first failure, and you can run it a
                   --at TIME and --history ID of `holdwater restore`, and starts no server
   --wait MINUTES  How long each wait for `holdwater status` may last (10)
 
+A holdwater.conf that init has not written is kept on its host as holdwater.conf.before-init.
 It needs `ssh HOST` and passwordless sudo there. Put users and ports into ~/.ssh/config.
 Exit code: 0 done; 1 stopped at a failure; 2 wrong arguments.
 END
@@ -33,6 +34,8 @@ has_store_key() {
     line=$(grep -s '^  key: ' $etc/holdwater.conf) && [ "$(printf '%s\n' "$line" | sha256sum)" = "$1" ]
 }
 
+is_of_init() { grep -qs '^# Written by .holdwater init' $etc/holdwater.conf; }
+
 # The arguments are checksums. A member has one of the three, also while the others are replaced.
 tell_state() {
     if has_file ca.pem "$1" || has_file server.key "$2" || has_store_key "$3"; then
@@ -40,7 +43,7 @@ tell_state() {
         elif systemctl is-active --quiet holdwater; then echo running
         else echo stopped
         fi
-    elif grep -qs '^# Written by .holdwater init' $etc/holdwater.conf; then echo foreign
+    elif is_of_init; then echo foreign
     elif command -v holdwater >/dev/null; then echo new
     else echo bare
     fi
@@ -88,8 +91,16 @@ copy_and_reload() {
     fi
 }
 
+# A file that somebody wrote by hand may have the only copy of an encryption key.
+keep_other_config() {
+    if [ -e $etc/holdwater.conf ] && ! is_of_init; then
+        cp -a --backup=numbered $etc/holdwater.conf $etc/holdwater.conf.before-init
+    fi
+}
+
 copy_and_stop() {
     receive "$@"
+    keep_other_config
     systemctl stop holdwater
     unpack
 }
