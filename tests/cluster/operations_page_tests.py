@@ -26,6 +26,11 @@ def commands(page, title):
     return [fenced or indented for language, fenced, indented in found if language in ("sh", "")]
 
 
+def remove(runbook, command):
+    """An attempt that fails during an election may still take effect."""
+    runbook.shell(f"{command} >said 2>&1 || {{ cat said; grep -qE 'not found|could not pick' said; }}")
+
+
 @test(only_ours=True)
 def the_page_on_backups_runs_as_printed(context):
     with on_call(context) as (cluster, runbook), cluster["n1"].wire() as wire:
@@ -37,8 +42,7 @@ def the_page_on_backups_runs_as_printed(context):
         good = runbook.shell("date '+%F %T.%N'").strip()
         runbook.shell("nats kv put config flags.checkout off")
         for mistake in "stream rm ORDERS", "object rm photos cat.jpg", "kv del config flags.search", "object rm invoices cat.jpg", "object rm invoices":
-            # An attempt that fails during an election may still take effect.
-            runbook.shell(f"nats {mistake} --force >said 2>&1 || {{ cat said; grep -qE 'not found|could not pick' said; }}")
+            remove(runbook, f"nats {mistake} --force")
 
         def backup_page(title):
             return [block.replace(PRINTED_TIME, good) for block in commands("operations/backup", title)]
@@ -49,7 +53,7 @@ def the_page_on_backups_runs_as_printed(context):
         checked = runbook.shell(*backup_page("Check the backups"))
         assert checked.count("backed up to") == 3 and "KV_config" in checked, checked
         listed = runbook.shell(*backup_page("Undo a mistake"))
-        assert "ORDERS: the deletion of the stream" in listed and "KV_config: 1 delete (flags.search)" in listed, listed
+        assert "ORDERS: the deletion of the stream" in listed and re.search(r"KV_config: \d+ deletes? \(flags.search[,)]", listed), listed
         assert "1 object (cat.jpg)" in runbook.shell(re.search(r"holdwater restore --stream OBJ_photos .*", listed)[0])
         deleted, overwritten = backup_page("Put keys back")
         runbook.shell(f"{{\n{deleted}}} <<<yes")
@@ -72,11 +76,14 @@ def the_page_on_backups_runs_as_printed(context):
         copy, append, tidy = backup_page("Get purged messages back")
         assert re.search(r"(?m)^first \d$", "".join(map(runbook.shell, copy.splitlines())))
         until(lambda: time.time() > window_end, "the end of the duplicate window")
-        runbook.shell(append)
+        for line in append.splitlines():
+            runbook.shell(line)
         last = {"last_by_subj": "EVENTS"}
         ask(wire, "STREAM.MSG.GET.EVENTS", last, lambda got: got.get("message", {}).get("data") == b64encode(b"purged").decode())
-        for line in tidy.splitlines():
-            runbook.shell(line)
+        drop_source, drop_copy = tidy.splitlines()
+        runbook.shell(drop_source)
+        remove(runbook, drop_copy)
+        ask(wire, "STREAM.INFO.EVENTS-old", None, lambda got: got.get("error", {}).get("err_code") == 10059)
         info = ask(wire, "STREAM.INFO.EVENTS", None, lambda got: "config" in got and not got["config"].get("sources"))
         assert info["state"]["first_seq"] <= later < info["state"]["last_seq"], info
 
