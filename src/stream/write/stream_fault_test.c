@@ -82,11 +82,9 @@ static void a_read_that_fails_once_does_not_damage_the_message(void **state) {
     stream_free(stream);
 }
 
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        /* With an entry in flight, or with replicas, only an entry would look at the id. */
-        static void a_full_server_knows_the_retry_of_a_stored_message(void **state){
-            static const char duplicate[] = "{\"stream\":\"S\",\"seq\":1,\"duplicate\": true}";
+/* With an entry in flight, or with replicas, only an entry would look at the id. */
+static void a_full_server_knows_the_retry_of_a_stored_message(void **state) {
+    static const char duplicate[] = "{\"stream\":\"S\",\"seq\":1,\"duplicate\": true}";
     Stream *stream = world_stream(PLAIN);
     world_request(stream, "s.a", "Nats-Msg-Id: a\n", "x");
     world_publish(stream, "s.a", NULL, LIT("x"), "in.flight");
@@ -106,14 +104,14 @@ int main(void) {
     stream_free(stream);
 }
 
+int main(void) {
+    const struct CMUnitTest tests[] = {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, script_setup, script_teardown)
-TEST(a_config_that_was_refused_is_stored_when_the_disk_works),
-    TEST(a_newer_config_takes_the_place_of_one_that_was_refused),
-    TEST(a_read_that_fails_once_does_not_damage_the_message),
+        TEST(a_config_that_was_refused_is_stored_when_the_disk_works),
+        TEST(a_newer_config_takes_the_place_of_one_that_was_refused),
+        TEST(a_read_that_fails_once_does_not_damage_the_message),
+        TEST(a_full_server_knows_the_retry_of_a_stored_message),
 #undef TEST
-    cmocka_unit_test_setup_teardown(a_full_server_knows_the_retry_of_a_stored_message, script_setup,
-                                    script_teardown),
-}
-;
-return cmocka_run_group_tests(tests, NULL, NULL);
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
 }
