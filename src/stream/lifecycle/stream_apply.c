@@ -392,9 +392,10 @@ static bool is_ready(JournalGroup *group, const Record *record) {
         return false;
     if (!stream->index->base || group->is_retired)
         return true;
-    const bool has_blocks = !stream_index_is_lost(stream) && entry_has_blocks(stream, record) &&
-                            (!stream_may_expire(stream) || !causes_expiry(stream, record) ||
-                             expiry_has_blocks(stream, record->time_ns, STREAM_DROPS_PER_TURN));
+    const bool has_blocks =
+        !stream_index_is_lost(stream) && entry_has_blocks(stream, record) &&
+        (!stream_may_expire(stream) || !causes_expiry(stream, record) ||
+         expiry_has_blocks(stream, record->time_ns, expiry_step_messages(stream)));
     return stream_index_may_apply(stream, has_blocks);
 }
 

@@ -3,11 +3,16 @@
  * does. */
 #include "stream/write/expiry/expiry_entry.h"
 
+#include "base/arith.h"
 #include "base/bytes.h"
+#include "io/block_cache.h"
 #include "io/clock.h"
+#include "journal/store_memory.h"
 #include "journal/store_space.h"
 #include "store/log/log_space.h"
+#include "stream/index/msg_base.h"
 #include "stream/index/packed.h"
+#include "stream/write/expired.h"
 #include "stream/write/stream_parts.h"
 
 enum {
@@ -22,6 +27,15 @@ enum {
     CHECKPOINT_WAIT_MS = 5000,
     /* An entry counts as so many bytes in flight, which is more than a slow server allows. */
     WINDOW_BYTES = 16 * 1024,
+    /* The block cache keeps this share of the memory, and grows into what is free. */
+    CACHE_SHARE_MIN = 32,
+    CACHE_SHARE_OF_FREE = 4,
+    /* A step of an expiry leaves half of it to others. */
+    STEP_SHARE = 2,
+    STEP_MESSAGES_MIN = 16,
+    /* The look-up of a subject reads the texts of so many, and about so many other bytes. */
+    LOOKUP_TEXTS = 32,
+    LOOKUP_BYTES = 2 * BLOCK_CACHE_BLOCK_BYTES,
 };
 
 /* ---- pacing ---- */
@@ -150,15 +164,29 @@ static void apply_one(Stream *stream, const Record *record, bool is_live) {
 
 /* ---- many messages ---- */
 
-static bool take_bounded_step(Stream *stream, const Record *record, bool is_live) {
+/* A step waits until all its blocks are in memory together, and messages of the same age seldom
+ * share the blocks of their subjects. If these do not fit, each try evicts what the next one needs,
+ * and the stream's later entries wait for hundreds of tries. */
+uint64_t expiry_step_messages(const Stream *stream) {
+    if (!stream->index->base || !stream_may_expire(stream) ||
+        stream->state.num_subjects <= MSG_PAGE_SLOTS)
+        return STREAM_DROPS_PER_TURN;
+    const MemoryRoom room = journal_memory_room(stream->js->journal);
+    const uint64_t cache_bytes =
+        room.limit / CACHE_SHARE_MIN + room.for_reads / CACHE_SHARE_OF_FREE;
+    const uint64_t text_bytes = index_stack_estimate(stream->index->base->stack, 0).subject_bytes;
+    const uint64_t messages = cache_bytes / STEP_SHARE / (LOOKUP_TEXTS * text_bytes + LOOKUP_BYTES);
+    return least(most(messages, STEP_MESSAGES_MIN), STREAM_DROPS_PER_TURN);
+}
+
+static bool take_bounded_step(Stream *stream, const Record *record, uint64_t max, bool is_live) {
     Expiry *expiry = &stream->parts->expiry;
     Slice headers = record->headers;
 
     if (expiry->bounded_index != record->index && !packed_read_u64(&headers, &expiry->left))
         expiry->left = 0;
     const uint64_t before = expiry->left;
-    const bool is_done =
-        stream_expire_some(stream, record->time_ns, STREAM_DROPS_PER_TURN, &expiry->left, is_live);
+    const bool is_done = stream_expire_some(stream, record->time_ns, max, &expiry->left, is_live);
     journal_count_work(stream->js->journal, before - expiry->left);
     expiry->bounded_index = is_done ? 0 : record->index;
     expiry->is_cut_short = is_done && !expiry->left;
@@ -169,6 +197,7 @@ bool expiry_apply(Stream *stream, const Record *record, bool is_live) {
     const uint8_t flags =
         record->type == RECORD_EXPIRE && stream_has_markers(stream) ? record->flags : 0;
     const bool is_bounded = flags & RECORD_EXPIRES_SOME;
+    const uint64_t max = is_live ? expiry_step_messages(stream) : STREAM_DROPS_PER_TURN;
     bool is_done;
 
     if (flags & RECORD_EXPIRES_ONE) {
@@ -176,9 +205,8 @@ bool expiry_apply(Stream *stream, const Record *record, bool is_live) {
         return true;
     }
     do {
-        is_done = is_bounded
-                      ? take_bounded_step(stream, record, is_live)
-                      : stream_expire(stream, record->time_ns, STREAM_DROPS_PER_TURN, is_live);
+        is_done = is_bounded ? take_bounded_step(stream, record, max, is_live)
+                             : stream_expire(stream, record->time_ns, max, is_live);
         if (!is_live && (!is_done || record->type == RECORD_EXPIRE))
             journal_relieve_start(stream->js->journal);
     } while (!is_done && !is_live);

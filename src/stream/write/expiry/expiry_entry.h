@@ -9,6 +9,8 @@
 
 /* Removes what the entry says is due. False, only if is_live: more is left for the next turn. */
 bool expiry_apply(Stream *stream, const Record *record, bool is_live);
+/* Returns how many messages expiry_apply removes in one turn. */
+uint64_t expiry_step_messages(const Stream *stream);
 /* For GroupOps.is_ready. True: the entry, an expiry or another large removal, waits for a
  * checkpoint, and awaits_disk is set. */
 bool expiry_holds_entry(Stream *stream, const Record *record);

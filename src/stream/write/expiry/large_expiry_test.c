@@ -8,7 +8,9 @@
 
 #include <cmocka.h>
 
+#include "base/hash.h"
 #include "base/mem.h"
+#include "io/block_cache.h"
 #include "journal/offline.h"
 #include "rig/world_stream.h"
 #include "rig/wrap.h"
@@ -35,7 +37,7 @@ enum {
 };
 
 static Stream *measured;
-static uint64_t memory_limit, peak_bytes;
+static uint64_t memory_limit, other_bytes, peak_bytes;
 
 static uint64_t heap_bytes(void) {
     if (!measured)
@@ -47,7 +49,7 @@ static uint64_t heap_bytes(void) {
 }
 
 static MemoryUse measure(void) {
-    return (MemoryUse){.size = heap_bytes(), .limit = memory_limit};
+    return (MemoryUse){.size = heap_bytes() + other_bytes, .limit = memory_limit};
 }
 
 static void note_peak(void) {
@@ -90,7 +92,7 @@ static const char *config(unsigned history, unsigned age_s, unsigned marker_s) {
 static void begin(uint8_t level, uint64_t checkpoint_bytes) {
     measured = NULL;
     memory_limit = UINT64_C(1) << 40;
-    peak_bytes = 0;
+    other_bytes = peak_bytes = 0;
     world_new();
     world.options.max_cluster_level = level;
     world.options.journal.checkpoint_bytes = checkpoint_bytes;
@@ -370,6 +372,53 @@ static uint64_t count_after_resumed_trim(Slice sections) {
 static void the_stored_section_of_a_lower_history_resumes_the_trim(void **state) {
     assert_int_equal(count_after_resumed_trim(LIT("\x00")), 2);
     assert_int_equal(count_after_resumed_trim(LIT("\x01\x1b\x01\x01")), 1);
+}
+
+/* ---- a small block cache ---- */
+
+enum { LONG_KEYS = 8192, TOKEN_WORDS = 24, SMALL_MEMORY_BYTES = 64 << 20 };
+
+/* The keys' order by name differs from their order by age, as that of session ids does. */
+static void put_long_keys(const char *header) {
+    for (uint64_t i = 1; i <= LONG_KEYS; i++) {
+        Buf subject = {0};
+        buf_printf(&subject, "$KV.b.");
+        for (unsigned word = 0; word < TOKEN_WORDS; word++)
+            buf_printf(&subject, "%016llx", (unsigned long long)hash_u64(i * TOKEN_WORDS + word));
+        expect(world_ask_with(text("%.*s", SLICE_ARG(buf_slice(&subject))), header, "v"),
+               "\"seq\":");
+        buf_done(&subject);
+    }
+}
+
+static void check_expiry_with_small_cache(bool has_own_ttl, unsigned marker_s) {
+    begin(0, 0);
+    world_succeed(API "STREAM.CREATE.KV_b", config(1, has_own_ttl ? 0 : HOUR_S, marker_s));
+    put_long_keys(has_own_ttl ? "NATS/1.0\r\nNats-TTL: 1h\r\n\r\n" : NULL);
+    bucket()->group.wants_index_file = true;
+    make_checkpoint();
+    lose_power();
+    memory_limit = SMALL_MEMORY_BYTES;
+    other_bytes = SMALL_MEMORY_BYTES / 3 * 2;
+    /* The cache goes by the real size of the process. */
+    char *ballast = memset(mem_alloc(SMALL_MEMORY_BYTES), 1, SMALL_MEMORY_BYTES);
+    block_cache_set_memory(SMALL_MEMORY_BYTES);
+    world_open();
+    disk_sim_set_cold_index(true);
+    const uint64_t reads = index_file_stats().reads;
+    let_pass(HOUR_S);
+    STEP_UNTIL(bucket()->state.first_seq > LONG_KEYS / 2);
+    assert_in_range(index_file_stats().reads - reads, 1, 4 * LONG_KEYS);
+    disk_sim_set_cold_index(false);
+    block_cache_set_memory(0);
+    mem_free(ballast);
+    world_done();
+}
+
+static void a_step_of_an_expiry_fits_into_the_block_cache(void **state) {
+    check_expiry_with_small_cache(false, 600);
+    check_expiry_with_small_cache(true, 600);
+    check_expiry_with_small_cache(false, 0);
 }
 
 /* ---- checkpoints that have a part of an entry ---- */
@@ -722,6 +771,7 @@ int main(void) {
         cmocka_unit_test(a_start_keeps_few_of_the_markers_of_a_checkpoint),
         cmocka_unit_test(old_values_are_removed_within_the_memory),
         cmocka_unit_test(the_stored_section_of_a_lower_history_resumes_the_trim),
+        cmocka_unit_test(a_step_of_an_expiry_fits_into_the_block_cache),
         cmocka_unit_test(a_restore_has_no_part_of_a_later_expiry),
         cmocka_unit_test(a_restore_has_no_part_of_a_later_update),
         cmocka_unit_test(an_entry_that_is_resumed_late_is_no_step_of_the_clock),
