@@ -57,8 +57,8 @@ def unpack(release: Release, folder: Path) -> Done:
 
 
 def llvm(tool: str) -> str:
-    """Version 14, which CI has, or else the system's."""
-    return f"{tool}-14" if shutil.which(f"{tool}-14") else tool
+    """Version 22, which CI has, or else the system's."""
+    return f"{tool}-22" if shutil.which(f"{tool}-22") else tool
 
 
 @dataclass
