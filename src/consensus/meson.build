@@ -1,5 +1,5 @@
 # The engine of replicated groups: Rust behind journal/raft/consensus.h.
-cargo = find_program('cargo', version: '>=1.85', required: get_option('clusters'))
+cargo = find_program('cargo', version: '>=1.100', required: get_option('clusters'))
 has_clusters = cargo.found()
 if has_clusters
   rust_target = meson.is_cross_build() ? [host_machine.cpu_family() + '-unknown-linux-gnu'] : []
@@ -16,4 +16,4 @@ else
     link_with: static_library('consensus_none', '../journal/raft/consensus_none.c', include_directories: inc),
   )
 endif
-summary('clusters', has_clusters ? 'yes' : 'no: they need cargo 1.85 or newer (tools/install cluster)')
+summary('clusters', has_clusters ? 'yes' : 'no: they need cargo 1.100 or newer (tools/install cluster)')

@@ -15,7 +15,7 @@ pub const ERR_DENIED: Status = 5;
 pub const ERR_CORRUPT: Status = 6;
 pub const ERR_BUSY: Status = 7;
 
-extern "C" {
+unsafe extern "C" {
     static consensus_statuses: [u32; 8]; // src/journal/raft/consensus_status.c
 }
 

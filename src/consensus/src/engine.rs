@@ -11,8 +11,8 @@ use std::collections::VecDeque;
 use raft::eraftpb::{Entry, HardState, Message, MessageType};
 use raft::{Config, RawNode, SnapshotStatus, StateRole};
 
-use crate::abi::{self, Setup, Status, OK};
-use crate::host::{members_of, Host};
+use crate::abi::{self, OK, Setup, Status};
+use crate::host::{Host, members_of};
 use crate::message::{entry_from, message_from};
 
 const IN_FLIGHT_MAX: usize = 128; // appends to one replica; then it is waited for

@@ -8,11 +8,11 @@ mod message;
 
 use std::any::Any;
 use std::cell::RefCell;
-use std::ffi::{c_char, c_void, CString};
-use std::panic::{catch_unwind, set_hook, AssertUnwindSafe};
+use std::ffi::{CString, c_char, c_void};
+use std::panic::{AssertUnwindSafe, catch_unwind, set_hook};
 use std::sync::Once;
 
-use abi::{told, Message, Ops, Progress, Setup, Status, View, ERR_CORRUPT, OK};
+use abi::{ERR_CORRUPT, Message, OK, Ops, Progress, Setup, Status, View, told};
 use engine::{Damage, Engine};
 
 pub struct Consensus {
@@ -73,7 +73,7 @@ impl Consensus {
 
 /// # Safety
 /// As consensus.h says; so for all functions here. `out` is where a pointer is expected.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn consensus_open(
     setup: &Setup,
     ops: &Ops,
@@ -95,31 +95,31 @@ pub unsafe extern "C" fn consensus_open(
 
 /// # Safety
 /// See consensus_open.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn consensus_close(consensus: *mut Consensus) {
     if !consensus.is_null() {
         discard(unsafe { Box::from_raw(consensus) });
     }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn consensus_tick(consensus: &mut Consensus) -> u32 {
     consensus.run(|engine| engine.tick())
 }
 
 /// # Safety
 /// See consensus_open.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn consensus_receive(consensus: &mut Consensus, message: &Message) -> u32 {
     consensus.call(|engine| unsafe { engine.receive(message) })
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn consensus_propose(consensus: &mut Consensus, count: usize) -> u32 {
     consensus.call(|engine| engine.propose(count))
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn consensus_pump(consensus: &mut Consensus, out_sync_id: &mut u64) -> u32 {
     consensus.call(|engine| {
         *out_sync_id = engine.pump();
@@ -127,32 +127,32 @@ pub extern "C" fn consensus_pump(consensus: &mut Consensus, out_sync_id: &mut u6
     })
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn consensus_synced(consensus: &mut Consensus, sync_id: u64) -> u32 {
     consensus.run(|engine| engine.synced(sync_id))
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn consensus_fetched(consensus: &mut Consensus) -> u32 {
     consensus.run(|engine| engine.fetched())
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn consensus_confirm(consensus: &mut Consensus, request: u64) -> u32 {
     consensus.run(|engine| engine.confirm(request))
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn consensus_change(consensus: &mut Consensus, kind: u32, replica: u64) -> u32 {
     consensus.call(|engine| engine.change(kind, replica))
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn consensus_transfer(consensus: &mut Consensus, to: u64) -> u32 {
     consensus.call(|engine| Ok(engine.transfer(to)))
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn consensus_report_snapshot(
     consensus: &mut Consensus,
     replica: u64,
@@ -161,12 +161,12 @@ pub extern "C" fn consensus_report_snapshot(
     consensus.run(|engine| engine.report_snapshot(replica, is_whole))
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn consensus_unreachable(consensus: &mut Consensus, replica: u64) -> u32 {
     consensus.run(|engine| engine.unreachable(replica))
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn consensus_set_paced(
     consensus: &mut Consensus,
     replica: u64,
@@ -175,7 +175,7 @@ pub extern "C" fn consensus_set_paced(
     consensus.run(|engine| engine.set_paced(replica, is_paced))
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn consensus_send_append(
     consensus: &mut Consensus,
     replica: u64,
@@ -185,17 +185,17 @@ pub extern "C" fn consensus_send_append(
     consensus.run(|engine| *out_has_entries = engine.send_append(replica, may_be_empty))
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn consensus_gone(consensus: &mut Consensus, replica: u64) -> u32 {
     consensus.run(|engine| engine.gone(replica))
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn consensus_resign(consensus: &mut Consensus) -> u32 {
     consensus.run(Engine::resign)
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn consensus_view(consensus: &Consensus, out_view: &mut View) {
     let view = consensus.engine.as_ref().map(|engine| contain(|| Ok(engine.view())));
     *out_view = view.and_then(Result::ok).unwrap_or_default();
@@ -203,7 +203,7 @@ pub extern "C" fn consensus_view(consensus: &Consensus, out_view: &mut View) {
 
 /// # Safety
 /// See consensus_open.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn consensus_progress(
     consensus: &Consensus,
     out_list: *mut Progress,
@@ -222,16 +222,16 @@ pub unsafe extern "C" fn consensus_progress(
     count
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn consensus_why(consensus: &Consensus) -> *const c_char {
     consensus.why.as_ptr()
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn consensus_is_built() -> bool {
     true
 }
 
 /// For consensus_test.c.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub static CONSENSUS_SIZES: [usize; 9] = abi::SIZES;

@@ -1,9 +1,9 @@
 //! Messages as consensus.h has them, and as the crate has them.
 
-use raft::eraftpb::{Entry, EntryType, Message, MessageType};
 use raft::CAMPAIGN_TRANSFER;
+use raft::eraftpb::{Entry, EntryType, Message, MessageType};
 
-use crate::abi::{self, Members, State, ENTRY_FIRST, ENTRY_PLAIN};
+use crate::abi::{self, ENTRY_FIRST, ENTRY_PLAIN, Members, State};
 use crate::host::{list_of, snapshot_of};
 
 const TYPES: [(u32, MessageType); 12] = [

@@ -6,8 +6,8 @@
 
 use std::collections::VecDeque;
 
-use raft::eraftpb::{Entry, Message, MessageType};
 use raft::ReadState;
+use raft::eraftpb::{Entry, Message, MessageType};
 
 use super::Engine;
 use crate::message::{bytes_of, pair};
