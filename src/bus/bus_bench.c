@@ -57,7 +57,7 @@ static Slice subject_of(char *out, const char *form, size_t i, size_t n) {
 
 static void run(Bench *bench, const char *what, size_t subs, const char *form, size_t distinct) {
     enum { TEXTS = 1 << 16, ROUNDS = 1 << 21 };
-    char(*texts)[80] = mem_alloc((size_t)TEXTS * 80);
+    char (*texts)[80] = mem_alloc((size_t)TEXTS * 80);
     Slice *subjects = mem_alloc(TEXTS * sizeof *subjects);
     for (size_t i = 0; i < TEXTS; i++)
         subjects[i] = subject_of(texts[i], form, i % distinct, distinct);

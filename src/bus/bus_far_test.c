@@ -267,7 +267,9 @@ static void what_another_server_sends_goes_to_the_groups_it_names(void **state) 
     (void)subscribe(fixture, plain, "a", "");
     (void)subscribe(fixture, leaf, "a", "");
     settle(fixture);
-    static const struct { unsigned queues, want; } cases[] = {{0, 0}, {1, 1}};
+    static const struct {
+        unsigned queues, want;
+    } cases[] = {{0, 0}, {1, 1}};
     for (size_t i = 0; i < 2; i++) {
         member->received = plain->received = 0;
         (void)bus_publish_directed(account_of(fixture, 1), message.subject, &message, &leaf->port,

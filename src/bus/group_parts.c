@@ -104,8 +104,9 @@ static uint32_t count_allowed(const WorkerCount *members, const Part *part,
     return is_denied || is_avoided(part, choice, members->worker) ? 0 : members->count;
 }
 
-static __attribute__((noinline)) uint32_t
-count_all_allowed(const RemoteSet *remote, const Part *part, const GroupChoice *choice) {
+static __attribute__((noinline)) uint32_t count_all_allowed(const RemoteSet *remote,
+                                                            const Part *part,
+                                                            const GroupChoice *choice) {
     uint32_t total = 0;
     for (uint32_t i = 0; i < remote->len; i++)
         total += count_allowed(&remote->at[i], part, choice);

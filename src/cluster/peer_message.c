@@ -23,15 +23,19 @@ static Slice cluster_of(const Port *port, uint64_t *out_rtt_ns);
 
 /* A peer has no Rights, since permissions are checked by the client's own server. */
 #define OPS_OF(gateway_)                                                                           \
-    {                                                                                              \
-        .kind = PORT_PEER, .is_congested = is_congested,                                           \
-        .has_congested_stream = peer_has_congested_stream,                                         \
-        .has_slow_receiver = peer_has_slow_receiver, .describe = describe, .identify = identify,   \
-        .forward = forward, .objection = objection, .origin = origin_of,                           \
-        .ring_distance = ring_distance, .gateway = (gateway_)                                      \
-    }
-const PortOps PEER_PORT_OPS[LINK_KINDS] = {
-    [LINK_ROUTE] = OPS_OF(NULL), [LINK_GATEWAY] = OPS_OF(cluster_of)};
+    {.kind = PORT_PEER,                                                                            \
+     .is_congested = is_congested,                                                                 \
+     .has_congested_stream = peer_has_congested_stream,                                            \
+     .has_slow_receiver = peer_has_slow_receiver,                                                  \
+     .describe = describe,                                                                         \
+     .identify = identify,                                                                         \
+     .forward = forward,                                                                           \
+     .objection = objection,                                                                       \
+     .origin = origin_of,                                                                          \
+     .ring_distance = ring_distance,                                                               \
+     .gateway = (gateway_)}
+const PortOps PEER_PORT_OPS[LINK_KINDS] = {[LINK_ROUTE] = OPS_OF(NULL),
+                                           [LINK_GATEWAY] = OPS_OF(cluster_of)};
 
 static PeerPort *peer_of(Port *port) {
     return CONTAINER_OF(port, PeerPort, port);

@@ -31,14 +31,10 @@ struct Flag {
     unsigned levels;
 };
 
-#define IN_LINE(names, kind, member)                                                               \
-    { names, FLAG_##kind, true, offsetof(CommandLine, member), 0 }
-#define IN_OPTIONS(names, kind, member)                                                            \
-    { names, FLAG_##kind, false, offsetof(Options, member), 0 }
-#define OTHER(names, kind)                                                                         \
-    { names, FLAG_##kind, false, 0, 0 }
-#define LEVELS(name, levels)                                                                       \
-    { name, FLAG_LEVELS, false, 0, levels }
+#define IN_LINE(names, kind, member)    {names, FLAG_##kind, true, offsetof(CommandLine, member), 0}
+#define IN_OPTIONS(names, kind, member) {names, FLAG_##kind, false, offsetof(Options, member), 0}
+#define OTHER(names, kind)              {names, FLAG_##kind, false, 0, 0}
+#define LEVELS(name, levels)            {name, FLAG_LEVELS, false, 0, levels}
 
 static const Flag flags[] = {
     IN_LINE("h|help", BOOL, wants_help),

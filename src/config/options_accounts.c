@@ -2,12 +2,10 @@
 #include "config/directive.h"
 #include "proto/subject.h"
 
-#define ROW(T, name, kind, member, ...)                                                            \
-    { name, DIRECTIVE_##kind, offsetof(T, member), __VA_ARGS__ }
+#define ROW(T, name, kind, member, ...) {name, DIRECTIVE_##kind, offsetof(T, member), __VA_ARGS__}
 #define READ(T, name, handler_, member)                                                            \
-    { name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(T, member), 0, 0, handler_, NULL }
-#define OTHER(name, kind)                                                                          \
-    { name, DIRECTIVE_##kind, 0, 0, 0, NULL, NULL }
+    {name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(T, member), 0, 0, handler_, NULL}
+#define OTHER(name, kind) {name, DIRECTIVE_##kind, 0, 0, 0, NULL, NULL}
 
 static DirectiveHandler read_users, read_account_jetstream, read_account_limits,
     read_connection_types, read_trace;

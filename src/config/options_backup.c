@@ -16,7 +16,7 @@ enum {
 };
 
 #define READ(name, handler, member)                                                                \
-    { name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(BackupBlock, member), 0, 0, handler }
+    {name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(BackupBlock, member), 0, 0, handler}
 
 enum { UNSENT_LOG_DEFAULT_BYTES = 1024 * 1024 * 1024 };
 

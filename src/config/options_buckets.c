@@ -15,7 +15,7 @@
 enum { HISTORY_MAX = 64 /* of the clients */, PREFIX_BYTES_MAX = 1024, TTL_DAYS_MAX = 36500 };
 
 #define READ(name, handler, member)                                                                \
-    { name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(DeclaredBucket, member), 0, 0, handler }
+    {name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(DeclaredBucket, member), 0, 0, handler}
 
 static DirectiveHandler read_name, read_kind, read_ttl, read_marker_ttl, read_public;
 

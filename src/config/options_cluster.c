@@ -7,11 +7,10 @@ enum { CLUSTER_PORT_DEFAULT = 6222 };
 #define PING_INTERVAL_NS_MAX (30 * INT64_C(1000000000))
 
 #define ROW(name, kind, member, field)                                                             \
-    { name, DIRECTIVE_##kind, offsetof(ClusterOptions, member), 0, 0, NULL, field, 0 }
+    {name, DIRECTIVE_##kind, offsetof(ClusterOptions, member), 0, 0, NULL, field, 0}
 #define READ(name, handler_, member)                                                               \
-    { name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(ClusterOptions, member), 0, 0, handler_, NULL, 0 }
-#define OTHER(name, kind)                                                                          \
-    { name, DIRECTIVE_##kind, 0, 0, 0, NULL, NULL, 0 }
+    {name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(ClusterOptions, member), 0, 0, handler_, NULL, 0}
+#define OTHER(name, kind) {name, DIRECTIVE_##kind, 0, 0, 0, NULL, NULL, 0}
 
 static DirectiveHandler read_listen, read_cluster_authorization, read_users, read_token,
     read_routes, read_cluster_permissions, read_old_permissions, read_ping_interval;

@@ -13,10 +13,9 @@ static void note_value(OptionsReader *reader, const ConfValue *value, void *targ
     *field = value;
 }
 
-#define ROW(T, name, kind, member)                                                                 \
-    { name, DIRECTIVE_##kind, offsetof(T, member), 0, 0, NULL, NULL }
+#define ROW(T, name, kind, member) {name, DIRECTIVE_##kind, offsetof(T, member), 0, 0, NULL, NULL}
 #define NOTE(T, name, member)                                                                      \
-    { name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(T, member), 0, 0, note_value, NULL }
+    {name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(T, member), 0, 0, note_value, NULL}
 
 typedef struct ExportEntry {
     const ConfValue *stream, *service, *response, *threshold, *latency, *trace;

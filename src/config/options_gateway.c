@@ -4,9 +4,9 @@
 enum { GATEWAY_PORT_DEFAULT = 7222 };
 
 #define ROW(name, kind, member, field)                                                             \
-    { name, DIRECTIVE_##kind, offsetof(GatewayOptions, member), 0, 0, NULL, field, 0 }
+    {name, DIRECTIVE_##kind, offsetof(GatewayOptions, member), 0, 0, NULL, field, 0}
 #define READ(name, handler_, member)                                                               \
-    { name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(GatewayOptions, member), 0, 0, handler_, NULL, 0 }
+    {name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(GatewayOptions, member), 0, 0, handler_, NULL, 0}
 
 static DirectiveHandler read_listen, read_login, refuse_users, refuse_token, refuse_callout,
     read_remotes, read_url, read_urls;

@@ -5,9 +5,9 @@
 enum { LEAF_PORT_DEFAULT = 7422 };
 
 #define ROW(T, name, kind, member, field)                                                          \
-    { name, DIRECTIVE_##kind, offsetof(T, member), 0, 0, NULL, field, 0 }
+    {name, DIRECTIVE_##kind, offsetof(T, member), 0, 0, NULL, field, 0}
 #define READ(T, name, handler_, member)                                                            \
-    { name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(T, member), 0, 0, handler_, NULL, 0 }
+    {name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(T, member), 0, 0, handler_, NULL, 0}
 
 static DirectiveHandler read_listen, read_leaf_authorization, read_leaf_users, read_remotes,
     read_urls, read_denied, read_min_version, read_proxy, read_migrate;

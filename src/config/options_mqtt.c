@@ -3,9 +3,9 @@
 #include "proto/subject.h"
 
 #define ROW(name, kind, member, field)                                                             \
-    { name, DIRECTIVE_##kind, offsetof(MqttOptions, member), 0, 0, NULL, field, 0 }
+    {name, DIRECTIVE_##kind, offsetof(MqttOptions, member), 0, 0, NULL, field, 0}
 #define READ(name, handler, member, ...)                                                           \
-    { name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(MqttOptions, member), 0, 0, handler, __VA_ARGS__ }
+    {name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(MqttOptions, member), 0, 0, handler, __VA_ARGS__}
 
 static DirectiveHandler read_listen, read_max_ack_pending, read_consumer_replicas;
 

@@ -51,7 +51,7 @@ static void read_seconds(OptionsReader *reader, const ConfValue *value, void *ta
 }
 
 #define SECONDS(T, name, member)                                                                   \
-    { name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(T, member), 0, 0, read_seconds }
+    {name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(T, member), 0, 0, read_seconds}
 
 static const Directive peer_rows[] = {
     {"verify", DIRECTIVE_BOOL, offsetof(OcspPeerOptions, verify)},

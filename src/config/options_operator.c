@@ -5,7 +5,7 @@
 #include "proto/creds.h"
 
 #define ROW(name, kind, member)                                                                    \
-    { name, DIRECTIVE_##kind, offsetof(ResolverOptions, member), 0, 0, NULL, NULL, 0 }
+    {name, DIRECTIVE_##kind, offsetof(ResolverOptions, member), 0, 0, NULL, NULL, 0}
 
 static void add_text(OptionsReader *reader, TextList *list, Slice text) {
     Slice *all = arena_alloc(reader->options->arena, (list->count + 1) * sizeof *all);

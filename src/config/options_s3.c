@@ -10,7 +10,7 @@
 enum { HEAD_TIMEOUT_S = 10, IDLE_TIMEOUT_S = 60, STALL_TIMEOUT_S = 30, REPLICAS_MAX = 5 };
 
 #define READ(name, handler, member, ...)                                                           \
-    { name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(S3Options, member), 0, 0, handler, __VA_ARGS__ }
+    {name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(S3Options, member), 0, 0, handler, __VA_ARGS__}
 
 static DirectiveHandler read_listen, read_domain, read_keys, read_buckets, read_name, read_timeout,
     read_cors_origins;

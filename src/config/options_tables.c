@@ -5,21 +5,22 @@
 #include "proto/timefmt_period.h"
 
 #define ROW(name, kind, member, ...)                                                               \
-    { name, DIRECTIVE_##kind, offsetof(Options, member), __VA_ARGS__ }
+    {name, DIRECTIVE_##kind, offsetof(Options, member), __VA_ARGS__}
 #define READ(name, handler_, member)                                                               \
-    { name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(Options, member), 0, 0, handler_, NULL, 0 }
+    {name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(Options, member), 0, 0, handler_, NULL, 0}
 #define READ_FIXED(name, handler_, member, field, held)                                            \
-    {                                                                                              \
-        name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(Options, member), 0, 0, handler_, field,       \
-            DIRECTIVE_##held                                                                       \
-    }
-#define REFUSED(name)                                                                              \
-    { name, DIRECTIVE_REFUSED, 0, 0, 0, NULL, NULL }
-#define IGNORED(name)                                                                              \
-    { name, DIRECTIVE_IGNORED, 0, 0, 0, NULL, NULL }
-#define HARMLESS(name)                                                                             \
-    { name, DIRECTIVE_HARMLESS, 0, 0, 0, NULL, NULL }
-#define INT_MAX_32 INT64_C(2147483647)
+    {name,                                                                                         \
+     DIRECTIVE_WHAT_HANDLER_SAYS,                                                                  \
+     offsetof(Options, member),                                                                    \
+     0,                                                                                            \
+     0,                                                                                            \
+     handler_,                                                                                     \
+     field,                                                                                        \
+     DIRECTIVE_##held}
+#define REFUSED(name)  {name, DIRECTIVE_REFUSED, 0, 0, 0, NULL, NULL}
+#define IGNORED(name)  {name, DIRECTIVE_IGNORED, 0, 0, 0, NULL, NULL}
+#define HARMLESS(name) {name, DIRECTIVE_HARMLESS, 0, 0, 0, NULL, NULL}
+#define INT_MAX_32     INT64_C(2147483647)
 /* A smaller number lacks its unit. */
 #define MEMORY_LIMIT_BYTES_MIN (INT64_C(32) * 1000 * 1000)
 
@@ -130,12 +131,16 @@ static const Directive top_rows[] = {
 #undef ROW
 #undef READ_FIXED
 #define ROW(name, kind, member, ...)                                                               \
-    { name, DIRECTIVE_##kind, offsetof(JetStreamServerOptions, member), __VA_ARGS__ }
+    {name, DIRECTIVE_##kind, offsetof(JetStreamServerOptions, member), __VA_ARGS__}
 #define READ_FIXED(name, handler_, member, field, held)                                            \
-    {                                                                                              \
-        name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(JetStreamServerOptions, member), 0, 0,         \
-            handler_, field, DIRECTIVE_##held                                                      \
-    }
+    {name,                                                                                         \
+     DIRECTIVE_WHAT_HANDLER_SAYS,                                                                  \
+     offsetof(JetStreamServerOptions, member),                                                     \
+     0,                                                                                            \
+     0,                                                                                            \
+     handler_,                                                                                     \
+     field,                                                                                        \
+     DIRECTIVE_##held}
 
 static const Directive jetstream_rows[] = {
     ROW("enabled|enable", BOOL, is_enabled, 0, 0, NULL, NULL),
@@ -188,7 +193,7 @@ static const Directive jetstream_rows[] = {
 #undef ROW
 #undef READ_FIXED
 #define ROW(name, kind, member, ...)                                                               \
-    { name, DIRECTIVE_##kind, offsetof(JetStreamLimitsOptions, member), __VA_ARGS__ }
+    {name, DIRECTIVE_##kind, offsetof(JetStreamLimitsOptions, member), __VA_ARGS__}
 
 static const Directive scrub_rows[] = {
     {"interval", DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(JetStreamServerOptions, scrub_interval_ns),
@@ -208,7 +213,7 @@ static const Directive limits_rows[] = {
 
 #undef ROW
 #define ROW(name, kind, member, ...)                                                               \
-    { name, DIRECTIVE_##kind, offsetof(JetStreamBatchOptions, member), __VA_ARGS__ }
+    {name, DIRECTIVE_##kind, offsetof(JetStreamBatchOptions, member), __VA_ARGS__}
 
 static const Directive batch_rows[] = {
     ROW("max_inflight_per_stream", INT, max_inflight_per_stream, -1, INT64_MAX, NULL, NULL),

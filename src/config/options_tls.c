@@ -17,11 +17,10 @@ enum { HASH_LEN = 64 };
 enum { OCSP_HANDSHAKE_S = 3 }; /* for a handshake, beside the wait for an OCSP responder */
 
 #define ROW(name, kind, member)                                                                    \
-    { name, DIRECTIVE_##kind, offsetof(TlsBlock, member), 0, 0, NULL, NULL, 0 }
+    {name, DIRECTIVE_##kind, offsetof(TlsBlock, member), 0, 0, NULL, NULL, 0}
 #define READ(name, handler_, member)                                                               \
-    { name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(TlsBlock, member), 0, 0, handler_, NULL, 0 }
-#define OTHER(name, kind)                                                                          \
-    { name, DIRECTIVE_##kind, 0, 0, 0, NULL, NULL, 0 }
+    {name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(TlsBlock, member), 0, 0, handler_, NULL, 0}
+#define OTHER(name, kind) {name, DIRECTIVE_##kind, 0, 0, 0, NULL, NULL, 0}
 
 /* A block while it is read. */
 typedef struct TlsBlock {

@@ -2,7 +2,7 @@
 #include "config/directive.h"
 
 #define ROW(name, kind, member, field)                                                             \
-    { name, DIRECTIVE_##kind, offsetof(WebSocketServerOptions, member), 0, 0, NULL, field, 0 }
+    {name, DIRECTIVE_##kind, offsetof(WebSocketServerOptions, member), 0, 0, NULL, field, 0}
 
 static DirectiveHandler read_listen, read_headers, read_seconds;
 

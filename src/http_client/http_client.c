@@ -31,7 +31,9 @@ enum {
 /* clang-format on */
 
 #define DECLARE(name) __typeof__(curl_##name) *(name);
-static struct { FUNCTIONS(DECLARE) } curl;
+static struct {
+    FUNCTIONS(DECLARE)
+} curl;
 
 static Buf load_error;
 static X509_STORE *system_authorities;

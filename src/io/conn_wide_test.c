@@ -250,9 +250,8 @@ static void last_words_are_said_among_many(void **state) {
     assert_was_told(51);
 }
 
-#define WITH(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
-#define WITHOUT(test)                                                                              \
-    { #test "_without_a_ring", test, set_up_without, tear_down, NULL }
+#define WITH(test)    cmocka_unit_test_setup_teardown(test, set_up, tear_down)
+#define WITHOUT(test) {#test "_without_a_ring", test, set_up_without, tear_down, NULL}
 
 int main(void) {
     const struct CMUnitTest tests[] = {

@@ -9,8 +9,7 @@ typedef struct Lock {
 } Lock;
 
 /* For a static one, in place of lock_init. */
-#define LOCK_INITIALIZER                                                                           \
-    { PTHREAD_MUTEX_INITIALIZER }
+#define LOCK_INITIALIZER {PTHREAD_MUTEX_INITIALIZER}
 
 static inline void lock_init(Lock *lock) {
     (void)pthread_mutex_init(&lock->mutex, NULL);

@@ -165,7 +165,7 @@ static GroupPause *next_drained(Journal *journal) {
 /* From the start each time: a callback may change the list. */
 void journal_check_pauses(Journal *journal) {
     for (GroupPause *pause; (pause = next_drained(journal));) {
-        void (*drained)(JournalGroup * group, void *cookie) = pause->drained;
+        void (*drained)(JournalGroup *group, void *cookie) = pause->drained;
         pause->drained = NULL;
         drained(pause->group, pause->cookie);
     }

@@ -25,11 +25,16 @@ static const Rights rights = {
     .grant = grant, .may_subscribe = may_subscribe, .is_unchecked = is_unchecked};
 
 #define OPS_OF(side)                                                                               \
-    {                                                                                              \
-        .kind = (side), .is_congested = is_congested, .describe = describe, .identify = identify,  \
-        .rights = &rights, .forward = forward, .objection = objection, .origin = origin_of,        \
-        .rtt_ns = rtt_ns, .author = author                                                         \
-    }
+    {.kind = (side),                                                                               \
+     .is_congested = is_congested,                                                                 \
+     .describe = describe,                                                                         \
+     .identify = identify,                                                                         \
+     .rights = &rights,                                                                            \
+     .forward = forward,                                                                           \
+     .objection = objection,                                                                       \
+     .origin = origin_of,                                                                          \
+     .rtt_ns = rtt_ns,                                                                             \
+     .author = author}
 
 const PortOps LEAF_PORT_OPS = OPS_OF(PORT_LEAF), LEAF_HUB_PORT_OPS = OPS_OF(PORT_HUB);
 

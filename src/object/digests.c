@@ -115,7 +115,7 @@ __attribute__((constructor)) static void fill_crc64_tables(void) {
 }
 
 static inline uint64_t crc64_of_word(uint64_t word, unsigned zeros) {
-    uint64_t(*const table)[256] = crc64_tables + zeros;
+    uint64_t (*const table)[256] = crc64_tables + zeros;
     return table[7][word & 0xff] ^ table[6][word >> 8 & 0xff] ^ table[5][word >> 16 & 0xff] ^
            table[4][word >> 24 & 0xff] ^ table[3][word >> 32 & 0xff] ^ table[2][word >> 40 & 0xff] ^
            table[1][word >> 48 & 0xff] ^ table[0][word >> 56];

@@ -17,11 +17,14 @@ static void run_at_catalog(ApiCall *call);
 static void on_error(ApiCall *call, ApiError error);
 
 #define ENDPOINT(scope_, run_, flags_)                                                             \
-    {                                                                                              \
-        .scope = (scope_), .flags = API_QUIET | API_UNAUDITED | (flags_), .run = (run_),           \
-        .on_error = on_error, .on_end = open_call_on_end, .send = object_remote_send,              \
-        .on_applied = object_store_on_applied, .on_refused = object_store_on_refused               \
-    }
+    {.scope = (scope_),                                                                            \
+     .flags = API_QUIET | API_UNAUDITED | (flags_),                                                \
+     .run = (run_),                                                                                \
+     .on_error = on_error,                                                                         \
+     .on_end = open_call_on_end,                                                                   \
+     .send = object_remote_send,                                                                   \
+     .on_applied = object_store_on_applied,                                                        \
+     .on_refused = object_store_on_refused}
 static const ApiEndpoint at_stream = ENDPOINT(API_STREAM, run_at_leader, 0),
                          at_stream_or_cut_off =
                              ENDPOINT(API_STREAM, run_at_leader, API_READS_CUT_OFF),

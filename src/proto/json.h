@@ -79,42 +79,63 @@ struct JsonSchema {
 
 /* Rows. T is the struct, m the member. */
 #define JSON_ROW(T, m, json, kind_, ...)                                                           \
-    {                                                                                              \
-        .name = json, .kind = kind_, .offset = offsetof(T, m), .count_offset = JSON_NONE,          \
-        .has_offset = JSON_NONE, .text_offset = JSON_NONE, __VA_ARGS__                             \
-    }
+    {.name = json,                                                                                 \
+     .kind = kind_,                                                                                \
+     .offset = offsetof(T, m),                                                                     \
+     .count_offset = JSON_NONE,                                                                    \
+     .has_offset = JSON_NONE,                                                                      \
+     .text_offset = JSON_NONE,                                                                     \
+     __VA_ARGS__}
 #define JSON_LIST_ROW(T, m, count, json, kind_, ...)                                               \
-    {                                                                                              \
-        .name = json, .kind = kind_, .offset = offsetof(T, m), .count_offset = offsetof(T, count), \
-        .has_offset = JSON_NONE, .text_offset = JSON_NONE, __VA_ARGS__                             \
-    }
+    {.name = json,                                                                                 \
+     .kind = kind_,                                                                                \
+     .offset = offsetof(T, m),                                                                     \
+     .count_offset = offsetof(T, count),                                                           \
+     .has_offset = JSON_NONE,                                                                      \
+     .text_offset = JSON_NONE,                                                                     \
+     __VA_ARGS__}
 /* has_: offsetof a bool, or JSON_NONE. */
 #define JSON_OBJECT_ROW(json, schema_, has_, ...)                                                  \
-    {                                                                                              \
-        .name = json, .kind = JSON_OBJECT, .offset = JSON_NONE, .count_offset = JSON_NONE,         \
-        .has_offset = has_, .text_offset = JSON_NONE, .schema = schema_, __VA_ARGS__               \
-    }
+    {.name = json,                                                                                 \
+     .kind = JSON_OBJECT,                                                                          \
+     .offset = JSON_NONE,                                                                          \
+     .count_offset = JSON_NONE,                                                                    \
+     .has_offset = has_,                                                                           \
+     .text_offset = JSON_NONE,                                                                     \
+     .schema = schema_,                                                                            \
+     __VA_ARGS__}
 /* A struct inside T with a schema of its own. */
 #define JSON_STRUCT_ROW(T, m, has, json, schema_, ...)                                             \
-    {                                                                                              \
-        .name = json, .kind = JSON_OBJECT, .offset = offsetof(T, m), .count_offset = JSON_NONE,    \
-        .has_offset = offsetof(T, has), .text_offset = JSON_NONE, .schema = schema_, __VA_ARGS__   \
-    }
+    {.name = json,                                                                                 \
+     .kind = JSON_OBJECT,                                                                          \
+     .offset = offsetof(T, m),                                                                     \
+     .count_offset = JSON_NONE,                                                                    \
+     .has_offset = offsetof(T, has),                                                               \
+     .text_offset = JSON_NONE,                                                                     \
+     .schema = schema_,                                                                            \
+     __VA_ARGS__}
 /* E: the struct of an element; go_type: "[]server.Thing". */
 #define JSON_STRUCTS_ROW(T, m, count, E, json, schema_, go_type_, ...)                             \
-    {                                                                                              \
-        .name = json, .kind = JSON_OBJECTS, .offset = offsetof(T, m),                              \
-        .count_offset = offsetof(T, count), .has_offset = JSON_NONE, .text_offset = JSON_NONE,     \
-        .size = sizeof(E), .schema = schema_, .go_type = go_type_, __VA_ARGS__                     \
-    }
+    {.name = json,                                                                                 \
+     .kind = JSON_OBJECTS,                                                                         \
+     .offset = offsetof(T, m),                                                                     \
+     .count_offset = offsetof(T, count),                                                           \
+     .has_offset = JSON_NONE,                                                                      \
+     .text_offset = JSON_NONE,                                                                     \
+     .size = sizeof(E),                                                                            \
+     .schema = schema_,                                                                            \
+     .go_type = go_type_,                                                                          \
+     __VA_ARGS__}
 /* text_: offsetof a Slice, or JSON_NONE. */
 #define JSON_TIME_ROW(T, m, has, text_, json, ...)                                                 \
-    {                                                                                              \
-        .name = json, .kind = JSON_TIME, .offset = offsetof(T, m), .count_offset = JSON_NONE,      \
-        .has_offset = offsetof(T, has), .text_offset = text_, __VA_ARGS__                          \
-    }
-#define JSON_SCHEMA(go_name_, rows)                                                                \
-    { go_name_, rows, sizeof(rows) / sizeof((rows)[0]) }
+    {.name = json,                                                                                 \
+     .kind = JSON_TIME,                                                                            \
+     .offset = offsetof(T, m),                                                                     \
+     .count_offset = JSON_NONE,                                                                    \
+     .has_offset = offsetof(T, has),                                                               \
+     .text_offset = text_,                                                                         \
+     __VA_ARGS__}
+#define JSON_SCHEMA(go_name_, rows) {go_name_, rows, sizeof(rows) / sizeof((rows)[0])}
 
 typedef enum JsonMode {
     JSON_STRICT, /* as Go's Decoder with DisallowUnknownFields: values until the end, syntax errors

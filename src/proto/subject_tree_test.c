@@ -65,7 +65,7 @@ static void the_tree_finds_what_comparing_each_finds(void **state) {
 /* Among so many tokens some share the 32 bits of a hash. */
 static void tokens_with_equal_hashes_stay_apart(void **state) {
     enum { TOKENS = 300000, TEXT_BYTES = 12 };
-    char(*texts)[TEXT_BYTES] = mem_alloc((size_t)TOKENS * TEXT_BYTES);
+    char (*texts)[TEXT_BYTES] = mem_alloc((size_t)TOKENS * TEXT_BYTES);
     SubjectTree tree = {0};
     for (unsigned i = 0; i < TOKENS; i++) {
         (void)snprintf(texts[i], TEXT_BYTES, "a.%u.*", i);

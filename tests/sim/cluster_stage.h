@@ -124,5 +124,4 @@ static inline void checkpoint(unsigned n) {
     world_run(200);
 }
 
-#define SCENARIO(run)                                                                              \
-    { #run, run }
+#define SCENARIO(run) {#run, run}

@@ -12,7 +12,7 @@ static uint64_t checksum_or_not(const void *bytes, size_t len, uint64_t want) {
 }
 
 #define hash_checksum(bytes, len) checksum_or_not(bytes, len, block.head.body_checksum)
-#define block_find(...)           (!(is_mutant(CUT_IN_THE_MIDDLE) && has_met_bad) && block_find(__VA_ARGS__))
+#define block_find(...) (!(is_mutant(CUT_IN_THE_MIDDLE) && has_met_bad) && block_find(__VA_ARGS__))
 #include "store/log/log_scan.c"
 
 /* A new store, a new log. */

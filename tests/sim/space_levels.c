@@ -19,9 +19,9 @@ static int64_t margins[SERVERS_MAX][3][ANYBODY + 1];
 
 static uint64_t level_of(Writer writer, const SpaceBudget *budget) {
     /* A publish that has waited for a full store's cleaner needs less than `publish`. */
-    const uint64_t levels[] = {
-        [PUBLISHER] = budget->follow, [SCHEDULE] = budget->reserve, [DELETER] = budget->deletion,
-        [FOLLOWER] = budget->last,    [CLEANER] = budget->last,     [ANYBODY] = 0};
+    const uint64_t levels[] = {[PUBLISHER] = budget->follow, [SCHEDULE] = budget->reserve,
+                               [DELETER] = budget->deletion, [FOLLOWER] = budget->last,
+                               [CLEANER] = budget->last,     [ANYBODY] = 0};
     return levels[writer];
 }
 

@@ -6,8 +6,7 @@
 
 #include <cmocka.h>
 
-#define SERVER(name_, named_, ...)                                                                 \
-    { .name = LIT(name_), .store = 1, .named = named_, __VA_ARGS__ }
+#define SERVER(name_, named_, ...) {.name = LIT(name_), .store = 1, .named = named_, __VA_ARGS__}
 
 static void one_server_bootstraps_when_the_servers_of_the_routes_are_there(void **state) {
     const struct {

@@ -8,10 +8,14 @@
 
 #define MB(n) ((uint64_t)(n) << 20)
 #define SERVER(n, tags_, count, is_up, max, has)                                                   \
-    {                                                                                              \
-        n, .cluster = LIT("C"), .tags = (tags_), .tag_count = (count), .is_online = (is_up),       \
-           .has_reported = true, .room.limit = {MB(max)}, .load.replicas = (has)                   \
-    }
+    {n,                                                                                            \
+     .cluster = LIT("C"),                                                                          \
+     .tags = (tags_),                                                                              \
+     .tag_count = (count),                                                                         \
+     .is_online = (is_up),                                                                         \
+     .has_reported = true,                                                                         \
+     .room.limit = {MB(max)},                                                                      \
+     .load.replicas = (has)}
 
 static const Slice east[] = {LIT("az:1"), LIT("ssd")}, west[] = {LIT("az:2"), LIT("SSD")},
                    remote[] = {LIT("az:2")}, closed[] = {LIT("!jetstream")};

@@ -12,9 +12,8 @@
 #include "stream/archive/snapshot.h"
 #include "stream/lifecycle/stream_offline.h"
 
-#define PAGED ",\"total\":0,\"offset\":0,\"limit\":0"
-#define NO_FIELDS                                                                                  \
-    { NULL, 0 }
+#define PAGED     ",\"total\":0,\"offset\":0,\"limit\":0"
+#define NO_FIELDS {NULL, 0}
 
 /* A verb comes before any verb that is a prefix of it. */
 static const ApiEndpoint endpoints[] = {

@@ -3,15 +3,11 @@
 #include "stream/index/packed.h"
 
 #define CLIENT_NUMBERS(client)                                                                     \
-    {                                                                                              \
-        &(client)->op_count, &(client)->error_code, &(client)->error_http, &(client)->failed_op,   \
-            &(client)->has_current_seq, &(client)->current_seq                                     \
-    }
+    {&(client)->op_count,  &(client)->error_code,      &(client)->error_http,                      \
+     &(client)->failed_op, &(client)->has_current_seq, &(client)->current_seq}
 #define CLIENT_SLICES(client)                                                                      \
-    {                                                                                              \
-        &(client)->error_text, &(client)->results, &(client)->server, &(client)->identity,         \
-            &(client)->request                                                                     \
-    }
+    {&(client)->error_text, &(client)->results, &(client)->server, &(client)->identity,            \
+     &(client)->request}
 
 void txn_step_write(Buf *out, const TxnStep *step) {
     const uint64_t *const numbers[] = CLIENT_NUMBERS(&step->client);

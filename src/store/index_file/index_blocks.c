@@ -17,7 +17,9 @@ enum {
     RETRIES_OF_LOOK_UP = 14, /* 16 s in all, since the alternative is to stop a stream */
 };
 
-static struct { AtomicCount reads, blocking_reads, repaired_blocks, faults, failing_files; } counts;
+static struct {
+    AtomicCount reads, blocking_reads, repaired_blocks, faults, failing_files;
+} counts;
 
 IndexFileStats index_file_stats(void) {
     return (IndexFileStats){.reads = atomic_count_get(&counts.reads),

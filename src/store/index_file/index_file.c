@@ -200,7 +200,7 @@ static uint64_t take_number(const char **at) {
     unsigned shift = 0;
     uint8_t byte;
     do {
-        byte = (uint8_t) * (*at)++;
+        byte = (uint8_t)*(*at)++;
         value |= (uint64_t)(byte & 0x7f) << shift;
         shift += 7;
     } while (byte & 0x80);

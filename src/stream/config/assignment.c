@@ -111,7 +111,7 @@ bool assignment_want(Assignment *assignment, const uint32_t *servers, size_t cou
             assignment->replicas[at] = replica_of(servers[k], assignment->epoch + 1);
             assignment->marks[assignment->count++] = 0;
         }
-        assignment->marks[at] &= (uint8_t) ~(MARK_LEAVING | MARK_READ);
+        assignment->marks[at] &= (uint8_t)~(MARK_LEAVING | MARK_READ);
     }
     return true;
 }

@@ -6,8 +6,7 @@
 
 #include <cmocka.h>
 
-#define ENABLED(...)                                                                               \
-    { .is_account_enabled = true, __VA_ARGS__ }
+#define ENABLED(...) {.is_account_enabled = true, __VA_ARGS__}
 
 static void each_obstacle_has_its_facts(void **state) {
     static const struct {

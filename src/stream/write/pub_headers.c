@@ -13,8 +13,7 @@ static const struct {
     const char *name;
     size_t name_len, offset;
 } fields[] = {
-#define FIELD(text, member)                                                                        \
-    { text, sizeof(text) - 1, offsetof(PubHeaders, member) }
+#define FIELD(text, member) {text, sizeof(text) - 1, offsetof(PubHeaders, member)}
     FIELD("Nats-Msg-Id", msg_id),
     FIELD("Nats-Expected-Last-Subject-Sequence", expected_subject_seq),
     FIELD("Nats-TTL", ttl),

@@ -7,9 +7,9 @@
 #define UNSIGNED_PAYLOAD "UNSIGNED-PAYLOAD"
 
 static Slice method_name(S3Method method) {
-    static const char *const names[] = {
-        [S3_GET] = "GET",   [S3_HEAD] = "HEAD",     [S3_PUT] = "PUT",
-        [S3_POST] = "POST", [S3_DELETE] = "DELETE", [S3_OPTIONS] = "OPTIONS"};
+    static const char *const names[] = {[S3_GET] = "GET",       [S3_HEAD] = "HEAD",
+                                        [S3_PUT] = "PUT",       [S3_POST] = "POST",
+                                        [S3_DELETE] = "DELETE", [S3_OPTIONS] = "OPTIONS"};
     return slice_of_text(names[method]);
 }
 

@@ -129,9 +129,9 @@ static void on_rules(BucketOp *op, ObjectResult result) {
 
 /* As in S3, the two headers of a preflight count on other requests too. No page can set them. */
 void s3_cors_begin(S3Request *request, void (*then)(S3Request *request)) {
-    static const Slice methods[] = {
-        [S3_GET] = LIT("GET"),   [S3_HEAD] = LIT("HEAD"),     [S3_PUT] = LIT("PUT"),
-        [S3_POST] = LIT("POST"), [S3_DELETE] = LIT("DELETE"), [S3_OPTIONS] = LIT("OPTIONS")};
+    static const Slice methods[] = {[S3_GET] = LIT("GET"),       [S3_HEAD] = LIT("HEAD"),
+                                    [S3_PUT] = LIT("PUT"),       [S3_POST] = LIT("POST"),
+                                    [S3_DELETE] = LIT("DELETE"), [S3_OPTIONS] = LIT("OPTIONS")};
 
     if (!request->cors)
         request->cors = arena_zalloc(request->arena, sizeof(S3Cors));
