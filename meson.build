@@ -4,13 +4,19 @@ project(
   version: '0.5.0',
   license: 'Apache-2.0',
   meson_version: '>=1.0',
-  default_options: ['c_std=gnu17', 'buildtype=release', 'warning_level=2', 'b_ndebug=false'],
+  default_options: ['buildtype=release', 'warning_level=2', 'b_ndebug=false'],
 )
 
 cc = meson.get_compiler('c')
 if host_machine.system() != 'linux' or not cc.has_header('gnu/libc-version.h')
   error('Holdwater needs Linux with glibc. docs/guide/install.md shows how to run it in a container.')
 endif
+if cc.version().version_compare(cc.get_id() == 'clang' ? '<22' : '<16')
+  error('Holdwater needs GCC 16 or clang 22: see docs/guide/install.md.')
+endif
+foreach is_native : [false, true] # Meson knows this c_std only from 1.4 on
+  add_project_arguments('-std=gnu23', language: 'c', native: is_native)
+endforeach
 # A plain char is signed on amd64, where all tests run, and by default unsigned on arm64.
 if host_machine.cpu_family() != 'x86_64'
   add_project_arguments('-fsigned-char', language: 'c')
@@ -26,13 +32,14 @@ add_project_arguments(
     '-Wno-unused-parameter',
     '-Wno-missing-field-initializers',
     '-fno-strict-aliasing',
+    '-fzero-init-padding-bits=all', # or else {0} clears only the first member of a union
     '-fno-omit-frame-pointer',
     '-g',
   ),
   '-D_GNU_SOURCE',
   language: 'c',
 )
-if cc.get_id() == 'clang' and cc.version().version_compare('>=15') # named numbers are enums here
+if cc.get_id() == 'clang' # named numbers are enums here
   add_project_arguments('-Wno-enum-float-conversion', language: 'c')
 endif
 if get_option('optimization') in ['2', '3']

@@ -14,7 +14,6 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -54,7 +53,7 @@ static size_t latency_count, latency_room;
 static uint64_t sent, end_ns;
 static char *payload;
 
-static _Noreturn void fail(const char *why, const char *what) {
+[[noreturn]] static void fail(const char *why, const char *what) {
     (void)fprintf(stderr, "many_puts: %s: %.300s\n", why, what);
     exit(1);
 }

@@ -3,7 +3,6 @@
  * priority above everybody's, wakes up five thousand times a second and notes when it was late. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* False: the system does not give the priority (it takes root), and nothing is watched. */

@@ -13,7 +13,6 @@
 #include <pthread.h>
 #include <sched.h>
 #include <signal.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -44,7 +43,7 @@ typedef struct Server {
     size_t write_bytes, offset;
 } Server;
 
-static _Alignas(PAGE_BYTES) char block[BUFFER_BYTES], input[BUFFER_BYTES];
+static alignas(PAGE_BYTES) char block[BUFFER_BYTES], input[BUFFER_BYTES];
 static bool has_thread;
 
 static void check(bool is_ok, const char *what) {

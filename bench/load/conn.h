@@ -1,7 +1,6 @@
 /* Non-blocking NATS connections on one epoll loop. The loop sends what was written. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "measure.h"

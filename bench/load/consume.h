@@ -1,7 +1,6 @@
 /* Pull and push consumers, and the replay of a bucket. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 extern uint64_t consumed;

@@ -1,7 +1,6 @@
 /* Requests that set up and verify a workload, one at a time, and checks of delivered messages. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "conn.h"

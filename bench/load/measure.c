@@ -46,7 +46,7 @@ void fail(const char *f, ...) {
     }
 }
 
-_Noreturn void die(const char *f, ...) {
+[[noreturn]] void die(const char *f, ...) {
     va_list a;
     va_start(a, f);
     fprintf(stderr, "loadgen: ");

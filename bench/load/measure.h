@@ -25,7 +25,7 @@ double now_s(void);
 uint64_t next_random(void);
 /* Counts a failed check; the run continues. */
 void fail(const char *f, ...);
-_Noreturn void die(const char *f, ...);
+[[noreturn]] void die(const char *f, ...);
 /* Appends JSON members, each with a leading comma, to the result. */
 void add_result(const char *f, ...);
 void histogram_add(Histogram *h, uint64_t v);

@@ -1,7 +1,6 @@
 /* The command line. Most fields are set by the option of the same name. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { SERVERS_MAX = 8 };

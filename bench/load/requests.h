@@ -1,7 +1,6 @@
 /* Keeps a window of requests outstanding on each connection. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "conn.h"

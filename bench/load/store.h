@@ -1,7 +1,6 @@
 /* Stream publishes, key-value puts, gets and compare-and-swap, and stream info. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "conn.h"

@@ -3,7 +3,6 @@
 
 #include <jansson.h>
 #include <nats/nats.h>
-#include <stdbool.h>
 
 #include "base/buf.h"
 #include "cli/arguments.h"

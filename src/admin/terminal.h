@@ -1,7 +1,6 @@
 /* What several commands show and ask. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -12,7 +12,6 @@
  * on an offload thread. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,7 +3,6 @@
  * refused with a text that names it; nothing here looks at the clock. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "auth/export.h"

@@ -2,7 +2,6 @@
  * configuration file or an account's token. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "bus/import.h"

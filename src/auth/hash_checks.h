@@ -11,7 +11,6 @@
  * priority, unless somebody guesses. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

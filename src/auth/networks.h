@@ -1,8 +1,6 @@
 /* Networks: "10.0.0.0/8", "fd00::/8". */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/slice.h"
 
 /* Whether the address lies in that network; false when one of them is no such text. */

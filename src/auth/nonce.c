@@ -19,7 +19,7 @@ void nonce_write(const NonceSecret *secret, uint64_t connection, char out[NONCE_
     unsigned char hash[crypto_auth_hmacsha256_BYTES];
     Buf text = {0};
 
-    _Static_assert(sizeof secret->bytes == crypto_auth_hmacsha256_KEYBYTES, "the key of the HMAC");
+    static_assert(sizeof secret->bytes == crypto_auth_hmacsha256_KEYBYTES, "the key of the HMAC");
     (void)crypto_auth_hmacsha256(hash, (const unsigned char *)&connection, sizeof connection,
                                  secret->bytes);
     base64_write_url(&text, slice_from(hash, NONCE_BYTES));

@@ -6,7 +6,6 @@
  * one worker. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
  * with RESPONSES_MAX permits, or RESPONSES_SUBJECT_BYTES_MAX of subjects, the oldest one goes. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/slice.h"

@@ -2,8 +2,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/slice.h"
 
 bool secret_is_hash(Slice secret);

@@ -3,7 +3,6 @@
  * of one, make another Trust. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

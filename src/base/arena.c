@@ -11,7 +11,7 @@ typedef struct Block Block;
 struct Block {
     Block *older;
     size_t cap;
-    _Alignas(ARENA_ALIGN) char bytes[];
+    alignas(ARENA_ALIGN) char bytes[];
 };
 
 struct Arena {

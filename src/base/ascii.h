@@ -1,8 +1,6 @@
 /* Classes of ASCII characters. Unlike <ctype.h> they ignore the locale, and take any char. */
 #pragma once
 
-#include <stdbool.h>
-
 static inline char ascii_lower(char c) {
     return c >= 'A' && c <= 'Z' ? (char)(c + ('a' - 'A')) : c;
 }

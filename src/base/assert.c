@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-_Noreturn void assert_failed(const char *condition, const char *file, int line) {
+[[noreturn]] void assert_failed(const char *condition, const char *file, int line) {
     (void)fprintf(stderr, "%s:%d: broken invariant: %s\n", file, line, condition);
     abort();
 }

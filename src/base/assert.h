@@ -2,7 +2,7 @@
 #pragma once
 
 /* Prints the condition and its place to stderr and aborts. */
-_Noreturn void assert_failed(const char *condition, const char *file, int line);
+[[noreturn]] void assert_failed(const char *condition, const char *file, int line);
 
 #define ASSERT(condition)                                                                          \
     do {                                                                                           \

@@ -1,8 +1,6 @@
 /* Decimal: whole numbers of any length, as decimal text. Nothing is rounded. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/slice.h"
 

@@ -2,7 +2,6 @@
  * A Link that is in no list points to itself after link_init or list_remove. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/assert.h"

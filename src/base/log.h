@@ -5,7 +5,6 @@
 #pragma once
 
 #include <stdarg.h>
-#include <stdbool.h>
 
 typedef enum LogLevel {
     LOG_FATAL,

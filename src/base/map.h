@@ -4,7 +4,6 @@
  * key. A large one grows a little with each put, so that none takes long. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

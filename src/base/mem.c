@@ -22,7 +22,7 @@ static void grow_ahead(size_t size) {
     (void)size;
 #else
     enum { AHEAD_BYTES = 512 * 1024 };
-    static _Thread_local size_t taken;
+    static thread_local size_t taken;
     if (size > AHEAD_BYTES / 8 || (taken += size) < AHEAD_BYTES / 2)
         return;
     taken = 0;

@@ -2,7 +2,6 @@
  * before it is handed on, never after. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

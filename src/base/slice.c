@@ -1,5 +1,7 @@
 #include "base/slice.h"
 
+#include <stdckdint.h>
+
 #include "base/ascii.h"
 #include "base/mem.h"
 
@@ -62,8 +64,7 @@ Status slice_parse_u64(Slice slice, uint64_t *out_value) {
         unsigned digit = (unsigned)(unsigned char)slice.ptr[i] - '0';
         if (digit > 9)
             return ERR_SYNTAX;
-        if (__builtin_mul_overflow(value, 10u, &value) ||
-            __builtin_add_overflow(value, digit, &value))
+        if (ckd_mul(&value, value, 10u) || ckd_add(&value, value, digit))
             return ERR_RANGE;
     }
     *out_value = value;

@@ -1,7 +1,6 @@
 /* Slice: borrowed bytes by value. Not zero-terminated. A NULL ptr has len 0. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

@@ -1,7 +1,6 @@
 /* UTF-8: runes to bytes and back. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -8,7 +8,6 @@
  * until interest changes. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,7 +3,6 @@
  * receivers have drained or gone. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "bus/bus.h"

@@ -3,7 +3,6 @@
  * that it chooses a member of a queue group that may have the message. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/shared.h"

@@ -3,7 +3,6 @@
  * of receivers. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

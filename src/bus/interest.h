@@ -13,7 +13,6 @@
  * fan-out runs (Busy), what it may still look at stays in memory. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

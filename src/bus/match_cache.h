@@ -4,7 +4,6 @@
  * or lost wildcard pattern below it raises. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
  * queue groups, and what other workers have, as counts. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "bus/bus.h"

@@ -22,6 +22,8 @@
  */
 #pragma once
 
+#include <stdckdint.h>
+
 #include "base/list.h"
 #include "base/map.h"
 #include "base/name_order.h"
@@ -77,7 +79,7 @@ typedef struct Reserves {
 /* What a stream reserves of its account's limit: each replica counts. */
 static inline int64_t reserved_by_replicas(const StreamConfig *config) {
     int64_t bytes = (int64_t)stream_config_reserves(config);
-    if (bytes && __builtin_mul_overflow(bytes, stream_config_copies(config), &bytes))
+    if (bytes && ckd_mul(&bytes, bytes, stream_config_copies(config)))
         return INT64_MAX;
     return bytes;
 }

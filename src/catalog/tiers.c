@@ -1,9 +1,11 @@
 #include "catalog/tiers.h"
 
+#include <stdckdint.h>
+
 #include "catalog/catalog_private.h"
 
 static void reserve(TierStreams *sum, Storage storage, int64_t bytes) {
-    if (__builtin_add_overflow(sum->reserved[storage], bytes, &sum->reserved[storage]))
+    if (ckd_add(&sum->reserved[storage], sum->reserved[storage], bytes))
         sum->reserved[storage] = INT64_MAX;
 }
 

@@ -2,8 +2,6 @@
  * and says what is damaged. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/status.h"
 

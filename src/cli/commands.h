@@ -2,7 +2,6 @@
  * dispatch, help, the man page and completion. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 enum { FLAG_GROUPS_MAX = 3, WORDS_UNLIMITED = 1 << 30, EXIT_USAGE = 2 };

@@ -1,8 +1,6 @@
 /* The answer to a question that a command has put on stdout. */
 #pragma once
 
-#include <stdbool.h>
-
 /* Both stdin and stdout are a terminal, so that somebody sees the question. */
 bool terminal_is_attended(void);
 /* Reads a line. False: it is not "yes". */

@@ -10,7 +10,6 @@
  * the gateway port. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -12,7 +12,6 @@
  * Passwords do not go over the wire: a proof is an HMAC over the other side's nonce. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/arena.h"

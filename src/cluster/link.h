@@ -15,7 +15,6 @@
  * outbox passes its limit: what was sent may be lost then. It begins anew by itself, with `up`. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

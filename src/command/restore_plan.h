@@ -2,8 +2,6 @@
  * cluster's servers can all be restored to. Reads the whole logs, and writes nothing. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 
 typedef struct RestorePlanRequest {

@@ -3,7 +3,6 @@
  * then on. Each side picks its own level, at any time. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,8 +2,6 @@
  * --x=v all mean the same, booleans take a value only behind "=". */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/status.h"
 #include "base/vec.h"

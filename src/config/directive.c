@@ -1,5 +1,7 @@
 #include "config/directive.h"
 
+#include <stdckdint.h>
+
 #include "base/near_name.h"
 #include "config/example.h"
 #include "proto/conf_password.h"
@@ -240,7 +242,7 @@ static bool read_factored(OptionsReader *reader, const ConfValue *value, int64_t
                     SLICE_ARG(value->key), SLICE_ARG(value->factored));
         return false;
     }
-    if (__builtin_mul_overflow(minutes, 60 * INT64_C(1000000000), out_ns)) {
+    if (ckd_mul(out_ns, minutes, 60 * INT64_C(1000000000))) {
         reader_fail(reader, value, "error parsing %.*s: out of range", SLICE_ARG(value->key));
         return false;
     }
@@ -258,7 +260,7 @@ bool reader_duration(OptionsReader *reader, const ConfValue *value, bool takes_s
     if (value->type == CONF_INT && value->factored.len)
         return read_factored(reader, value, out_ns);
     if (value->type == CONF_INT && takes_seconds) {
-        if (__builtin_mul_overflow(value->integer, INT64_C(1000000000), out_ns)) {
+        if (ckd_mul(out_ns, value->integer, INT64_C(1000000000))) {
             reader_fail(reader, value, "error parsing %.*s: out of range", SLICE_ARG(value->key));
             return false;
         }
@@ -300,7 +302,7 @@ static bool read_size(OptionsReader *reader, const ConfValue *value, int64_t *ou
         text.len == 0 ||
         (letter != NULL && slice_parse_i64(slice_first(text, text.len - 1), &number) == OK);
     for (const char *step = letters; is_good && letter != NULL && step <= letter; step++)
-        is_good = !__builtin_mul_overflow(number, INT64_C(1024), &number);
+        is_good = !ckd_mul(&number, number, INT64_C(1024));
     if (is_good || (letter == NULL && conf_integer(value, &number))) {
         *out = number;
         return true;

@@ -2,7 +2,6 @@
  * is a table of rows and a struct; directives_read walks a map of the configuration over them. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

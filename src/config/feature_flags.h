@@ -3,8 +3,6 @@
  * start logs unknown names. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "config/options.h"
 

@@ -5,7 +5,6 @@
  * and the names of accounts that a later configuration brings. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,4 +1,6 @@
 /* The websocket block. */
+#include <stdckdint.h>
+
 #include "config/directive.h"
 
 #define ROW(name, kind, member, field)                                                             \
@@ -42,7 +44,7 @@ DirectiveTable options_websocket_table(void) {
 /* A duration, or a number of seconds without the warning that other durations get for it. */
 static void read_seconds(OptionsReader *reader, const ConfValue *value, void *target) {
     if (value->type != CONF_INT || value->factored.len ||
-        __builtin_mul_overflow(value->integer, INT64_C(1000000000), (int64_t *)target))
+        ckd_mul((int64_t *)target, value->integer, INT64_C(1000000000)))
         (void)reader_duration(reader, value, true, target);
 }
 

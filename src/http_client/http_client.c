@@ -30,7 +30,7 @@ enum {
     X(url) X(url_set) X(url_get) X(url_cleanup)
 /* clang-format on */
 
-#define DECLARE(name) __typeof__(curl_##name) *(name);
+#define DECLARE(name) typeof(curl_##name) *(name);
 static struct {
     FUNCTIONS(DECLARE)
 } curl;

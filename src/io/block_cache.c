@@ -36,7 +36,7 @@ typedef struct Slab {
     Link link;
     unsigned used;
 } Slab;
-_Static_assert(sizeof(Slab) <= IO_MEMORY_HUGE_BYTES, "a slab is one huge page");
+static_assert(sizeof(Slab) <= IO_MEMORY_HUGE_BYTES, "a slab is one huge page");
 
 typedef struct Pins {
     _Atomic(uintptr_t) frames[BLOCK_CACHE_PINS];
@@ -56,7 +56,7 @@ static struct {
            .slabs = {&cache.slabs, &cache.slabs},
            .pins = {&cache.pins, &cache.pins}};
 
-static _Thread_local Pins *own_pins;
+static thread_local Pins *own_pins;
 
 /* ---- pins ---- */
 

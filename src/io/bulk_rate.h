@@ -8,7 +8,6 @@
  * The state is a function of the calls alone: there is no clock and no lock (see disk_share.h). */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "io/clock.h"

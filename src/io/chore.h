@@ -2,8 +2,6 @@
  * and together they get one step in each turn of the worker, or as many as its budget allows. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "io/worker.h"
 
 typedef struct Chore Chore;

@@ -8,7 +8,6 @@
  * the turn. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,8 +4,6 @@
  * home. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/slice.h"
 #include "base/status.h"

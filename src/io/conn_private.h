@@ -1,7 +1,6 @@
 /* What the files of the connection share with the loop. Private to io/. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "io/conn.h"

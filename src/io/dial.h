@@ -1,7 +1,6 @@
 /* Dial: connections that we make. A name is looked up first, which blocks; connecting does not. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -13,7 +12,7 @@ enum { DIAL_ADDRESSES_MAX = 16 };
 /* An address with its port. */
 typedef struct DialAddress {
     uint32_t len;
-    _Alignas(8) char bytes[28];
+    alignas(8) char bytes[28];
 } DialAddress;
 
 /* Splits "host:port" or "[::1]:6222". False: the host or the port is missing, or the port is 0. */

@@ -2,7 +2,6 @@
  * tests/sim links another implementation (lost, torn, flipped and failing writes, full disk). */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/uio.h>

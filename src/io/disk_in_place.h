@@ -2,8 +2,6 @@
  * file had the attribute "C" from its creation on. Blocking. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/status.h"
 
 /* Gives the attribute to the files and folders that are made in dir from now on. ERR_UNSUPPORTED:

@@ -22,7 +22,7 @@ struct DiskShare {
     uint64_t paced_bytes;
 };
 
-static _Thread_local BulkJob current;
+static thread_local BulkJob current;
 
 DiskShare *disk_share_new(void) {
     DiskShare *share = mem_zalloc(sizeof *share);

@@ -2,7 +2,6 @@
  * While there are small writes, all bulk work together keeps to one BulkRate. Any thread. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -9,7 +9,6 @@
  * while, it gets the reset. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/list.h"

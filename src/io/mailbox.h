@@ -5,7 +5,6 @@
  * system call only when the owner sleeps. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/status.h"

@@ -3,7 +3,6 @@
  * large server is not held to a small one's figures. For any thread. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "io/memory_use.h"

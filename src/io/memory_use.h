@@ -2,7 +2,6 @@
  * For any thread. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 typedef struct MemoryUse {

@@ -2,8 +2,6 @@
  * Blocking, and of the real file system also in the simulation. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/status.h"
 

@@ -1,7 +1,6 @@
 /* Process: small facts of the OS about this process and its machine. Any thread. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,7 +5,6 @@
  * filter of system calls forbids it, there is none, and send() does the same. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

@@ -1,8 +1,6 @@
 /* Symbolic links. Blocking. */
 #pragma once
 
-#include <stdbool.h>
-
 /* path is a link whose target cannot be reached. */
 bool symlink_is_broken(const char *path);
 /* The link is broken because its target is missing, as on a volume that is not mounted. */

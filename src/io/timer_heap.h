@@ -1,7 +1,6 @@
 /* TimerHeap: the timers of one worker, earliest first. Private to io/. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,8 +2,6 @@
  * in turns; a thread that cannot get it at once hands the work over by mail instead of waiting. */
 #pragma once
 
-#include <stdbool.h>
-
 typedef struct TryLock TryLock;
 
 TryLock *try_lock_new(void);

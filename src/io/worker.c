@@ -16,7 +16,7 @@
 
 /* Whether workers run: then each thread may touch its own worker only. */
 static atomic_bool is_running;
-static _Thread_local const Worker *current;
+static thread_local const Worker *current;
 
 static void on_wake(Watch *watch, uint32_t events) {
     (void)watch;

@@ -4,7 +4,6 @@
  * A group that has changed is counted again at the end of its worker's turn. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/list.h"

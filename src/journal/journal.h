@@ -7,7 +7,6 @@
  * of the same turn. replica.h has the groups with replicas on other servers. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/shared.h"

@@ -4,7 +4,6 @@
  * that gives way, plus what the next checkpoint will take while it is made. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Levels of the need, from the lowest; with a limit of 256 MiB as an example. */

@@ -8,7 +8,6 @@
  * and sends the other side all remaining interest. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,7 +5,6 @@
  * page_finish and page_fail. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -3,7 +3,6 @@
  * requests fit too, and none waits for another. For any thread. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -12,7 +12,6 @@
  * caller. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -12,7 +12,6 @@
  * for each its length in 2 bytes, and its name. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -11,7 +11,6 @@
  * after variables are bounded. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,6 +1,7 @@
 #include "proto/conf_scan.h"
 
 #include <errno.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 
 #include "base/bytes.h"
@@ -317,7 +318,7 @@ static bool apply_suffix(Slice suffix, int64_t *number) {
     if (letter == NULL || (rest.len > 0 && !is_binary))
         return false;
     for (const char *step = letters; step <= letter; step++)
-        if (__builtin_mul_overflow(*number, is_binary ? 1024 : 1000, number))
+        if (ckd_mul(number, *number, is_binary ? 1024 : 1000))
             return false;
     return true;
 }

@@ -25,7 +25,6 @@
  *   "<stream>/<consumer>"). */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

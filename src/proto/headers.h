@@ -2,8 +2,6 @@
  * case-sensitive. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/slice.h"
 

@@ -6,7 +6,6 @@
  * field order and omission rules. Nothing here keeps state. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

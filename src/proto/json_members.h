@@ -2,7 +2,6 @@
  * the one before: none when out ends with the brace that opens the object. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -1,7 +1,6 @@
 /* Lz4Block: one block of LZ4, without a frame around it: the caller knows its lengths. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/slice.h"

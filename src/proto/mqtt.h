@@ -4,7 +4,6 @@
  * bits each, and the body. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

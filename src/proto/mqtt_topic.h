@@ -6,8 +6,6 @@
  * nats-server refuses, becomes "/%20". */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/slice.h"
 #include "base/status.h"

@@ -5,7 +5,6 @@
  * incomplete line was searched). */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

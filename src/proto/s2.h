@@ -7,7 +7,6 @@
  * Snappy's own forms alone, in blocks of 64 KiB. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

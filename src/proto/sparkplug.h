@@ -3,7 +3,6 @@
  * was written long before, the time of its delivery. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

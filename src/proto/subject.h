@@ -1,8 +1,6 @@
 /* Subject: dot-separated tokens; "*" stands for one token, a last ">" for one or more. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/slice.h"
 

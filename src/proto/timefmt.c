@@ -1,7 +1,7 @@
 #include "proto/timefmt.h"
 
 #include <ctype.h>
-#include <stdbool.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -397,8 +397,7 @@ static Status cut_part(Slice *text, uint64_t *out_ns) {
     size_t at = 0, digits = 0;
 
     for (; is_digit(*text, at); at++, digits++)
-        if (__builtin_mul_overflow(whole, 10, &whole) ||
-            __builtin_add_overflow(whole, (uint64_t)(text->ptr[at] - '0'), &whole))
+        if (ckd_mul(&whole, whole, 10) || ckd_add(&whole, whole, (uint64_t)(text->ptr[at] - '0')))
             return ERR_RANGE;
     double fraction = 0, scale = 1;
     if (at < text->len && text->ptr[at] == '.')
@@ -411,8 +410,8 @@ static Status cut_part(Slice *text, uint64_t *out_ns) {
     *text = slice_from_at(*text, at);
     if (!cut_unit(text, &size))
         return ERR_SYNTAX;
-    if (__builtin_mul_overflow(whole, size, &whole) ||
-        __builtin_add_overflow(whole, (uint64_t)(fraction * ((double)size / scale)), &whole))
+    if (ckd_mul(&whole, whole, size) ||
+        ckd_add(&whole, whole, (uint64_t)(fraction * ((double)size / scale))))
         return ERR_RANGE;
     *out_ns = whole;
     return OK;
@@ -437,7 +436,7 @@ Status duration_parse(Slice text, int64_t *out_ns) {
         Status status = cut_part(&text, &part);
         if (status != OK)
             return status;
-        if (__builtin_add_overflow(sum, part, &sum) || sum > (uint64_t)INT64_MAX + is_negative)
+        if (ckd_add(&sum, sum, part) || sum > (uint64_t)INT64_MAX + is_negative)
             return ERR_RANGE;
     }
     *out_ns = is_negative ? (int64_t)-sum : (int64_t)sum;

@@ -1,8 +1,6 @@
 /* Transform: src pattern -> dest with functions, as in mappings and "subject_transform". */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/rand.h"
 #include "base/slice.h"

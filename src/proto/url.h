@@ -1,8 +1,6 @@
 /* Parts of URLs: the target in an HTTP request line, and host and port. Codec only. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/slice.h"

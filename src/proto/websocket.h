@@ -3,7 +3,6 @@
  * messages mean nothing to whoever uses the bytes. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/buf.h"

@@ -82,7 +82,7 @@ static void gather_facts(Server *server, const Options *options, Arena *arena) {
         .server_id = server->facts.id,
         .server_name = server->facts.name,
         .version = LIT(VERSION_PROTOCOL),
-        .go = LIT("C17"),
+        .go = LIT("C23"),
         .cluster = server->facts.cluster,
         .domain = options->jetstream.is_enabled ? arena_copy(arena, options->jetstream.domain)
                                                 : (Slice){0},

@@ -86,7 +86,7 @@ void wiring_client_options(const Options *options, const ServerFacts *facts, Are
     out->keys = facts->keys;
     out->server_name = facts->name;
     out->version = LIT(VERSION_PROTOCOL);
-    out->go = LIT("C17");
+    out->go = LIT("C23");
     out->host = options->host;
     out->port = facts->port;
     if (options->client_advertise.len > 0)
@@ -164,7 +164,7 @@ static JetStreamAccountLimits jetstream_limits_of(const AccountJetStreamOptions 
 }
 
 static const JetStreamAccountLimits *tiers_of(const AccountOptions *account, Arena *arena) {
-    _Static_assert((int)CLAIM_TIERS == (int)JETSTREAM_TIERS, "one for each number of replicas");
+    static_assert((int)CLAIM_TIERS == (int)JETSTREAM_TIERS, "one for each number of replicas");
     if (account->tier_set == 0)
         return NULL;
     JetStreamAccountLimits *tiers = arena_alloc(arena, JETSTREAM_TIERS * sizeof *tiers);

@@ -3,7 +3,6 @@
  * connection's home is the codec's; it may move with it. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/arena.h"

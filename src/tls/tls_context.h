@@ -3,7 +3,6 @@
  * have a new one; the others keep theirs. Serves both sides of a connection. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/assert.h"

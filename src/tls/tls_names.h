@@ -1,8 +1,6 @@
 /* The names in a certificate: as text, and as candidates for a user (verify_and_map). */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/slice.h"

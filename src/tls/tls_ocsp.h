@@ -1,7 +1,6 @@
 /* OCSP: writes the question whether a certificate was revoked, and verifies the response. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

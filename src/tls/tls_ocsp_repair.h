@@ -2,8 +2,6 @@
  * a response without a status as "revoked". OpenSSL cannot parse such a response. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 
 /* Appends the response with that status put in. Its signature is still that of out_signed, a part

@@ -1,7 +1,6 @@
 /* TlsOptions: a tls block of the configuration, as plain data. Slices are borrowed. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
  * the authority whether it was revoked. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,8 +2,6 @@
  * that the certificates made for nats-server work. */
 #pragma once
 
-#include <stdbool.h>
-
 #include <openssl/types.h>
 
 #include "base/slice.h"

@@ -7,7 +7,6 @@
  * chosen by seed, and kills the process: as if the machine had lost power. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

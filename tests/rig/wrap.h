@@ -3,5 +3,5 @@
 #pragma once
 
 #define WRAP(type, name, ...)                                                                      \
-    __typeof__(name) __real_##name, __wrap_##name;                                                 \
+    typeof(name) __real_##name, __wrap_##name;                                                     \
     type __wrap_##name(__VA_ARGS__)

@@ -9,7 +9,7 @@ enum { SHARE_MS = 20 * 1000, ERASE_MS = 20 * 60 * 1000, NO_CHECKPOINTS = 64 * 10
 
 static bool has_equal_fingerprints;
 
-__typeof__(blob_fingerprint) real_fingerprint __asm__("__real_blob_fingerprint"), weak_fingerprint
+typeof(blob_fingerprint) real_fingerprint __asm__("__real_blob_fingerprint"), weak_fingerprint
     __asm__("__wrap_blob_fingerprint");
 
 void weak_fingerprint(const BlobTable *table, Slice payload,

@@ -70,7 +70,7 @@ extern ClusterMutation cluster_mutation;
 
 /* Declares real_<name>, the server's own, and mutant_<name>, which its callers get. */
 #define WRAP(name)                                                                                 \
-    __typeof__(name) real_##name __asm__("__real_" #name), mutant_##name __asm__("__wrap_" #name)
+    typeof(name) real_##name __asm__("__real_" #name), mutant_##name __asm__("__wrap_" #name)
 
 /* Before the first stream is made. */
 void cluster_mutants_init(void);

@@ -2,7 +2,6 @@
  * knows nothing of the server. Each put has a value of its own, which is a number. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { HISTORY_OPS_MAX = 128, NO_OBJECT = 0 };

@@ -2,8 +2,6 @@
  * not durable may be lost, and a checkpoint. Numbers stand for bytes. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/vec.h"
 #include "journal/raft/consensus.h"
 #include "store/format/record.h"

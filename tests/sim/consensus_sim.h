@@ -1,7 +1,6 @@
 /* A replicated group under one seed: clients, faults, and servers that come and go. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

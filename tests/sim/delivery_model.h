@@ -3,7 +3,6 @@
  * event that a client must see, and of each step that a crash may leave as the last one. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

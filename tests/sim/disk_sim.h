@@ -5,7 +5,6 @@
  * own implementation. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "io/disk.h"

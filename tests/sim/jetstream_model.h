@@ -2,7 +2,6 @@
  * from end to end. Plain data, copied as a whole. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { STREAMS = 3, SUBJECTS = 6, CONSUMERS = 3, SEQS = 512, IDS = 8, FILTERS = 4 };

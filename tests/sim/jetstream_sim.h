@@ -2,7 +2,6 @@
  * are, stepped in one thread, on a simulated disk and clock. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

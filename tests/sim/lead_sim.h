@@ -3,8 +3,6 @@
  * made them never hears of it. */
 #pragma once
 
-#include <stdbool.h>
-
 /* All streams lose it. */
 void lead_sim_lose(void);
 /* Those that have applied what was on its way lead again. False: some have not. */

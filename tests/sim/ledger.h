@@ -2,7 +2,6 @@
  * that are searched from end to end. Plain data, copied as a whole. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { LEDGER_STREAMS = 4, LEDGER_SUBJECTS = 6, LEDGER_SEQS = 480, LEDGER_IDS = 6, PUB_TEXT = 256 };

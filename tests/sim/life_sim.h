@@ -2,8 +2,6 @@
  * a kill or a power cut, and the next one. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "jetstream_sim.h"
 
 /* The process has died, or its streams have lost the lead: nobody is answered any more, and

@@ -3,8 +3,6 @@
  * its way is lost. Stands before the cluster library's own. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/rand.h"
 #include "cluster/link.h"
 

@@ -2,8 +2,6 @@
  * of the server, compiled again with some calls replaced; one mutation is in force at a time. */
 #pragma once
 
-#include <stdbool.h>
-
 typedef enum Mutation {
     MUTATION_NONE,
     ACK_BEFORE_SYNC,

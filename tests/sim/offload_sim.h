@@ -2,8 +2,6 @@
  * own implementation. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "io/offload.h"
 
 /* The oldest job runs; its result is mailed home. False: none waits. */

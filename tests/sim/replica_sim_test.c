@@ -87,7 +87,7 @@ static struct {
     char problem[256];
 } world;
 
-static _Noreturn void fail_seed(const char *format, ...) {
+[[noreturn]] static void fail_seed(const char *format, ...) {
     va_list args;
     va_start(args, format);
     (void)vsnprintf(world.problem, sizeof world.problem, format, args);

@@ -2,7 +2,6 @@
  * at a time; whatever fails ends it, from wherever it is. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -15,7 +14,7 @@ bool seed_run_apart(uint64_t seed, bool is_telling, void (*run)(void), char *out
                     size_t problem_size);
 
 /* Ends the seed. */
-_Noreturn void seed_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
+[[noreturn]] void seed_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* A line, or a part of one, with the time of day before it. */
 void seed_tell(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* Evenly, 0 to below - 1. */

@@ -51,7 +51,7 @@ static bool leads(unsigned n, const char *name) {
     return stream && (!stream->group.replica || stream->group.replica->is_leading);
 }
 
-static _Noreturn void fail(const char *what, Slice detail) {
+[[noreturn]] static void fail(const char *what, Slice detail) {
     for (unsigned n = 0; n < world.count; n++)
         seed_tell("%s\n", server_describe(n));
     seed_fail("%s: %s %.*s; %s", client.rule, what, SLICE_ARG(detail), server_describe(client.via));

@@ -3,7 +3,6 @@
  * thread_start, thread_join and mailbox_wait. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* These concern the threads of the machine whose turn it is (machine_sim.h). */

@@ -6,7 +6,6 @@
  * have been done by now (overdue). */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { TIMED_SEQS = 768, BINDS = 2 };

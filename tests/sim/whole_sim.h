@@ -6,7 +6,6 @@
  * between. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "jetstream_sim.h"

@@ -2,7 +2,6 @@
  * changes each second, and a log gets a line after 2 s and then every 10 s. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 typedef struct Progress {

@@ -1,5 +1,7 @@
 #include "admin/redis/redis_reading.h"
 
+#include <stdckdint.h>
+
 #include "admin/redis/redis_key.h"
 #include "admin/redis/redis_value.h"
 #include "base/mem.h"
@@ -260,7 +262,7 @@ static bool read_expiry(Reading *reading, size_t at) {
     if (reply && reply->integer == PTTL_ABSENT)
         settle(reading, at, KEY_CHANGING);
     else if (reply && reply->integer != PTTL_NEVER &&
-             __builtin_add_overflow(reading->read_ms, reply->integer, &held->expires_ms))
+             ckd_add(&held->expires_ms, reading->read_ms, reply->integer))
         held->expires_ms = INT64_MAX;
     return true;
 }

@@ -1,5 +1,6 @@
 #include "admin/restore/key_changes.h"
 
+#include <stdckdint.h>
 #include <string.h>
 
 #include "base/bytes.h"
@@ -149,10 +150,9 @@ static int64_t expiry_of(const BackupEntry *message, const json_t *touched) {
         return number_of(touched, seq);
     if (!message->headers.len || !header_get(message->headers, LIT("Nats-TTL"), &ttl))
         return 0;
-    const bool is_finite = slice_parse_i64(ttl, &ttl_s) == OK
-                               ? !__builtin_mul_overflow(ttl_s, NS_PER_S, &ttl_ns)
-                               : duration_parse(ttl, &ttl_ns) == OK;
-    if (!is_finite || __builtin_add_overflow(message->time_ns, ttl_ns, &end_ns))
+    const bool is_finite = slice_parse_i64(ttl, &ttl_s) == OK ? !ckd_mul(&ttl_ns, ttl_s, NS_PER_S)
+                                                              : duration_parse(ttl, &ttl_ns) == OK;
+    if (!is_finite || ckd_add(&end_ns, message->time_ns, ttl_ns))
         return INT64_MAX;
     return ttl_ns ? end_ns : 0;
 }

@@ -1,5 +1,6 @@
 #include "catalog/keys/key_api.h"
 
+#include <stdckdint.h>
 #include <string.h>
 
 #include "base/ascii.h"
@@ -339,7 +340,7 @@ static bool set_grants(const ApiCall *call, const KeyRequest *request, StoredKey
 
 /* With ttl_ns 0, *expires_ns stays as it is. */
 static bool set_expiry(int64_t now_ns, int64_t ttl_ns, int64_t *expires_ns, Buf *why) {
-    if (ttl_ns < 0 || (ttl_ns && __builtin_add_overflow(now_ns, ttl_ns, expires_ns)))
+    if (ttl_ns < 0 || (ttl_ns && ckd_add(expires_ns, now_ns, ttl_ns)))
         buf_append_lit(why, "the time until the key expires is out of range");
     return why->len == 0;
 }

@@ -13,7 +13,6 @@
  * wait for all of its servers, and more than half of its founders have to promise. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

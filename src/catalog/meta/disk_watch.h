@@ -3,7 +3,6 @@
  * each other. These include no network, and no wait for a busy worker. Pure. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

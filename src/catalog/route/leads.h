@@ -2,7 +2,6 @@
  * catalog's worker. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/map.h"

@@ -3,7 +3,6 @@
  * by reload except where noted. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

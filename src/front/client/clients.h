@@ -7,7 +7,6 @@
  * called: worker_quit. After workers_join: clients_free each. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,7 +3,6 @@
  * retained messages lie in streams (layout.h). All functions run on the main worker. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/slice.h"

@@ -3,7 +3,6 @@
  * KiB. On the main worker. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

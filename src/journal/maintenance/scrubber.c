@@ -28,7 +28,7 @@ typedef struct SavedState {
     uint64_t segment; /* the pass goes on here; 0 = none is under way */
     uint64_t checksum;
 } SavedState;
-_Static_assert(sizeof(SavedState) == 40, "the position is 40 bytes on disk");
+static_assert(sizeof(SavedState) == 40, "the position is 40 bytes on disk");
 
 typedef enum JobKind { JOB_LIST, JOB_BEGIN, JOB_STEP, JOB_SAVE } JobKind;
 

@@ -6,7 +6,6 @@
  * when it ended last is kept in <dir>/scrub, so that a restart does not begin anew. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "journal/journal.h"

@@ -15,7 +15,6 @@
  * returns ERR_UNSUPPORTED. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

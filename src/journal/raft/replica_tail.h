@@ -14,7 +14,6 @@
  * between them: 24 bytes for each batch in which the group had some. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/vec.h"

@@ -1,5 +1,7 @@
 #include "server/system/accountz_exports.h"
 
+#include <stdckdint.h>
+
 #include "config/import_grants.h"
 #include "io/clock.h"
 #include "proto/json.h"
@@ -20,7 +22,7 @@ void accountz_write_revocations(Buf *out, const char *name, const Revocation *al
     buf_append_char(out, '{');
     for (size_t i = 0; i < count; i++) {
         int64_t until_ns;
-        if (__builtin_mul_overflow(all[i].until_s, NS_PER_S, &until_ns))
+        if (ckd_mul(&until_ns, all[i].until_s, NS_PER_S))
             until_ns = INT64_MAX;
         separate(out);
         json_write_string(out, all[i].key);

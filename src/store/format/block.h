@@ -2,7 +2,6 @@
  * at both ends. "Block" in docs/internals/format.md has the layout. It is private to store/. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/slice.h"
@@ -25,7 +24,7 @@ typedef struct BlockHead {
     uint8_t store_id[STORE_ID_BYTES];
     uint64_t body_checksum, head_checksum;
 } BlockHead;
-_Static_assert(sizeof(BlockHead) == BLOCK_HEAD_BYTES, "the block head is 96 bytes on disk");
+static_assert(sizeof(BlockHead) == BLOCK_HEAD_BYTES, "the block head is 96 bytes on disk");
 
 /* On disk, with both heads. */
 static inline uint64_t block_bytes(uint64_t body_len) {

@@ -40,14 +40,14 @@ typedef struct FileHead {
     uint32_t version, entry_count;
     uint64_t generation, floor, file_bytes, body_checksum, head_checksum;
 } FileHead;
-_Static_assert(sizeof(FileHead) == CHECKPOINT_HEAD_BYTES,
-               "the head of a checkpoint is 56 bytes on disk");
+static_assert(sizeof(FileHead) == CHECKPOINT_HEAD_BYTES,
+              "the head of a checkpoint is 56 bytes on disk");
 
 typedef struct EntryHead {
     uint32_t magic, group;
     uint64_t index, state_len, state_checksum, head_checksum;
 } EntryHead;
-_Static_assert(sizeof(EntryHead) == 40, "the head of an entry is 40 bytes on disk");
+static_assert(sizeof(EntryHead) == 40, "the head of an entry is 40 bytes on disk");
 
 struct CheckpointWriter {
     char *dir;

@@ -8,7 +8,6 @@
  * position, so one damaged file loses nothing. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -11,7 +11,6 @@
  * must never be encrypted at the same offset of one stream. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/slice.h"
@@ -41,7 +40,7 @@ typedef struct WrappedKey {
     uint8_t key[CIPHER_KEY_BYTES]; /* encrypted */
     uint8_t tag[16];               /* over it, kind and id */
 } WrappedKey;
-_Static_assert(sizeof(WrappedKey) == 120, "a wrapped key is 120 bytes on disk");
+static_assert(sizeof(WrappedKey) == 120, "a wrapped key is 120 bytes on disk");
 
 typedef struct Cipher Cipher;
 
@@ -78,7 +77,7 @@ typedef struct CipherHead {
     uint32_t key_id;
     uint64_t checksum;
 } CipherHead;
-_Static_assert(sizeof(CipherHead) == CIPHER_HEAD_BYTES, "a cipher's head is 32 bytes on disk");
+static_assert(sizeof(CipherHead) == CIPHER_HEAD_BYTES, "a cipher's head is 32 bytes on disk");
 
 /* For a new stream. ERR_IO: no random bytes. */
 MUST_CHECK Status cipher_head_new(const Cipher *cipher, uint64_t owner, CipherHead *out_head);

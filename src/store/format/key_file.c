@@ -16,7 +16,7 @@ typedef struct KeyFile {
     WrappedKey key;
     uint64_t checksum;
 } KeyFile;
-_Static_assert(sizeof(KeyFile) == 144, "a key file is 144 bytes on disk");
+static_assert(sizeof(KeyFile) == 144, "a key file is 144 bytes on disk");
 
 Status key_file_read(const char *dir, WrappedKey *out_key) {
     CLEANUP(path_free) char *path = path_join(dir, "KEY");

@@ -1,5 +1,7 @@
 #include "store/format/outcome_note.h"
 
+#include <stdckdint.h>
+
 #include "base/varint.h"
 
 enum { GROUP, INDEX, ENTRIES, BASE, RESULT, FIELDS };
@@ -25,7 +27,7 @@ bool outcome_run_read(Slice *from, OutcomeRun *out_run) {
             return false;
     const uint8_t verdict = fields[RESULT] >> VERDICT_SHIFT & TWO_BITS;
     if (fields[GROUP] > UINT32_MAX || fields[ENTRIES] == 0 || verdict > VERDICT_REFUSED ||
-        __builtin_add_overflow(fields[INDEX], fields[ENTRIES], &end))
+        ckd_add(&end, fields[INDEX], fields[ENTRIES]))
         return false;
     *out_run = (OutcomeRun){{.index = fields[INDEX],
                              .base = fields[BASE],

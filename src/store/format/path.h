@@ -1,7 +1,6 @@
 /* Paths of a store's files. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/assert.h"

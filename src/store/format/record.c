@@ -16,8 +16,8 @@ typedef struct RecordHead {
     uint32_t term, headers_len;
     int64_t time_ns;
 } RecordHead;
-_Static_assert(sizeof(RecordHead) == RECORD_HEADER_BYTES, "the record header is 40 bytes on disk");
-_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "formats on disk are little endian");
+static_assert(sizeof(RecordHead) == RECORD_HEADER_BYTES, "the record header is 40 bytes on disk");
+static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "formats on disk are little endian");
 
 static uint32_t record_crc(const char *record, uint32_t len) {
     uint32_t crc = crc32c(0, record, 4);

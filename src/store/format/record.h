@@ -9,7 +9,6 @@
  *   subject | headers | payload */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

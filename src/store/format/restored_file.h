@@ -2,7 +2,6 @@
  * removes the file when its replica of the meta group has healed. All functions block. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/status.h"

@@ -2,7 +2,6 @@
  * stream/write/stream_state.c writes it, and describes the versions. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/slice.h"

@@ -28,9 +28,9 @@ typedef struct SuperPage {
     uint8_t more_zeros[SUPER_BYTES - 2056 - SUPER_SEALS_MAX * 16 - 8];
     uint64_t checksum;
 } SuperPage;
-_Static_assert(sizeof(SuperPage) == SUPER_BYTES, "a SUPER file is one page");
-_Static_assert(offsetof(SuperPage, key) == 128, "the wrapped key has its place");
-_Static_assert(offsetof(SuperPage, seals) == 2056 && sizeof(Seal) == 16, "seals have their place");
+static_assert(sizeof(SuperPage) == SUPER_BYTES, "a SUPER file is one page");
+static_assert(offsetof(SuperPage, key) == 128, "the wrapped key has its place");
+static_assert(offsetof(SuperPage, seals) == 2056 && sizeof(Seal) == 16, "seals have their place");
 
 typedef enum SourceState {
     COPY_ABSENT,

@@ -6,7 +6,6 @@
  * nobody's. All blocks before that number are durable. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/status.h"

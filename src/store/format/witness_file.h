@@ -5,7 +5,6 @@
  * "Files" in docs/internals/format.md has the layout and its versions. All functions block. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/slice.h"

@@ -187,7 +187,7 @@ Status index_file_verify(const IndexFile *file) {
 
 /* The caller is in the middle of a decision, which it can neither finish nor undo. To other servers
  * and to the next start, this is a kill. */
-static _Noreturn void give_up(const IndexFile *file, uint64_t at, Status why) {
+[[noreturn]] static void give_up(const IndexFile *file, uint64_t at, Status why) {
     if (why == ERR_FULL) {
         LOG_ERR("index file cannot be opened: the server exits",
                 "path=%s next=\"no data is lost; raise the limit on open files\"",

@@ -8,7 +8,6 @@
  * docs/internals/format.md draws the format. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/bits.h"

@@ -50,8 +50,7 @@ typedef struct IndexFileHead {
                           INDEX_FILE_SUM_BYTES, then the places */
     uint64_t file_bytes, sums_checksum, head_checksum;
 } IndexFileHead;
-_Static_assert(sizeof(IndexFileHead) == 32 + 16 * INDEX_FILE_SECTIONS + 32,
-               "the head has no holes");
+static_assert(sizeof(IndexFileHead) == 32 + 16 * INDEX_FILE_SECTIONS + 32, "the head has no holes");
 
 /* Columns, each count values of its width: places, times, sizes, subjects, nexts (with the mark as
  * lowest bit); what is added to them. */
@@ -61,7 +60,7 @@ typedef struct IndexFileSlotsHead {
     uint32_t size, subject;
     uint8_t place_width, time_width, size_width, subject_width, next_width, place_shift, zero[2];
 } IndexFileSlotsHead;
-_Static_assert(sizeof(IndexFileSlotsHead) == 32, "the head of a page's columns is 32 bytes");
+static_assert(sizeof(IndexFileSlotsHead) == 32, "the head of a page's columns is 32 bytes");
 
 /* Columns: first, last - first, count - 1 (with has_empty: count), last - link + 1 (0 = no link),
  * replaces + 1. A stream's oldest file has neither empty entries nor the last two columns. */
@@ -69,7 +68,7 @@ typedef struct IndexFileStatesHead {
     uint64_t first;
     uint8_t first_width, span_width, count_width, link_width, replaces_width, has_empty, zero[2];
 } IndexFileStatesHead;
-_Static_assert(sizeof(IndexFileStatesHead) == 16, "the head of a block of states is 16 bytes");
+static_assert(sizeof(IndexFileStatesHead) == 16, "the head of a block of states is 16 bytes");
 
 /* A cache line. A subject that found its bucket full lies in a later one, and each it went past
  * counts it. */
@@ -78,7 +77,7 @@ typedef struct IndexFileBucket {
     uint32_t passed;
     uint32_t ids[INDEX_FILE_BUCKET_IDS]; /* ordinals */
 } IndexFileBucket;
-_Static_assert(sizeof(IndexFileBucket) == 64, "a bucket is a cache line");
+static_assert(sizeof(IndexFileBucket) == 64, "a bucket is a cache line");
 
 /* A piece of places: this, then for each page its number (u64), its bits, and for each message the
  * distance of its place to the previous one in the piece, zigzag, 7 bits a byte; 0 = not in the

@@ -8,9 +8,9 @@
 #include "store/index_file/index_parity.h"
 #include "store/index_file/index_try.h"
 
-_Static_assert((int)INDEX_FILE_BLOCK_BYTES == (int)BLOCK_CACHE_BLOCK_BYTES, "a block is cached");
-_Static_assert((int)INDEX_FILE_SLACK <= (int)BLOCK_CACHE_SLACK, "columns may end with a block");
-_Static_assert(2 * INDEX_FILE_SECTIONS <= BLOCK_CACHE_PINS, "a kind of section has two pins");
+static_assert((int)INDEX_FILE_BLOCK_BYTES == (int)BLOCK_CACHE_BLOCK_BYTES, "a block is cached");
+static_assert((int)INDEX_FILE_SLACK <= (int)BLOCK_CACHE_SLACK, "columns may end with a block");
+static_assert(2 * INDEX_FILE_SECTIONS <= BLOCK_CACHE_PINS, "a kind of section has two pins");
 
 struct IndexFile {
     BlockTable blocks; /* of the body: verified and decrypted */

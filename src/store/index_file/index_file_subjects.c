@@ -219,7 +219,7 @@ static void begin_sources(Subjects *subjects) {
     advance(subjects, base->len);
 }
 
-_Static_assert(INDEX_FILES_MAX < 64, "the files and the names have a bit each");
+static_assert(INDEX_FILES_MAX < 64, "the files and the names have a bit each");
 
 /* A bit for each source that stands at the least text; 0 at the end. */
 static uint64_t find_least(const Subjects *subjects, Slice *out_text) {

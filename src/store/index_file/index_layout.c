@@ -1,5 +1,7 @@
 #include "store/index_file/index_layout.h"
 
+#include <stdckdint.h>
+
 #include "store/index_file/index_file_format.h"
 
 enum { BITMAP_BYTES = INDEX_FILE_PAGE_SLOTS / 8, NUMBER_BYTES_MAX = 10 };
@@ -69,8 +71,7 @@ static bool take(Slice *from, uint64_t *out_number) {
 /* Adds a distance to *key, which must rise. */
 static bool take_key(Slice *from, bool is_first, uint64_t *key) {
     uint64_t distance;
-    return take(from, &distance) && (distance || is_first) &&
-           !__builtin_add_overflow(*key, distance, key);
+    return take(from, &distance) && (distance || is_first) && !ckd_add(key, *key, distance);
 }
 
 static bool take_files(Slice *from, uint64_t newest, IndexFileList *out_files) {

@@ -1,7 +1,6 @@
 /* The form of new links to a subject's next message. Readers understand both. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* For the whole process; any thread. While the store must stay readable by release 0.3.0, every

@@ -26,7 +26,7 @@ typedef struct ParityHead {
     uint64_t stripe_count;
     uint64_t sums_checksum, stripes_checksum, head_checksum;
 } ParityHead;
-_Static_assert(sizeof(ParityHead) == 56, "the head of a parity file is 56 bytes");
+static_assert(sizeof(ParityHead) == 56, "the head of a parity file is 56 bytes");
 
 char *index_parity_path(IndexFolder folder, uint64_t generation) {
     Buf path = {0};

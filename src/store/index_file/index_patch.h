@@ -1,7 +1,6 @@
 /* IndexPatch: what has happened to the messages of index files since these were written. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/vec.h"

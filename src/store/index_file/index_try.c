@@ -11,8 +11,8 @@ typedef struct Try {
     IndexBlock *missing; /* NULL: it may wait */
 } Try;
 
-static _Thread_local Try *innermost;
-static _Thread_local Status why_abandoned;
+static thread_local Try *innermost;
+static thread_local Status why_abandoned;
 
 static Status run(IndexLookups *lookups, void *cookie, IndexBlock *missing) {
     Try self; /* clearing start would cost as much as the rest */

@@ -20,8 +20,7 @@ typedef struct FingerprintKey {
     uint8_t hash[RECORD_FINGERPRINT_BYTES];
     uint32_t account, len;
 } FingerprintKey;
-_Static_assert(sizeof(FingerprintKey) == RECORD_FINGERPRINT_BYTES + 8,
-               "keys are compared as bytes");
+static_assert(sizeof(FingerprintKey) == RECORD_FINGERPRINT_BYTES + 8, "keys are compared as bytes");
 
 struct Blob {
     FingerprintKey key;

@@ -9,7 +9,6 @@
  * same content. Whether they have is for bytes to say. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/list.h"

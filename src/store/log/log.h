@@ -6,7 +6,6 @@
  * arrives meanwhile forms the next block. docs/internals/format.md draws the formats. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

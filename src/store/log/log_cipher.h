@@ -8,8 +8,6 @@
  * failed. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "io/disk.h"
 #include "store/format/block.h"
 #include "store/format/cipher.h"

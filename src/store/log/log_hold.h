@@ -6,7 +6,6 @@
  * anyway, so all are released. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 typedef struct Log Log;

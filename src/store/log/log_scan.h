@@ -3,7 +3,6 @@
  * Private to log_recovery.c and log_lookup.c. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -1,7 +1,6 @@
 /* How much of its volume the log may take, and should. Any thread. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 typedef struct Log Log;

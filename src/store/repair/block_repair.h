@@ -4,8 +4,6 @@
  * was cut short. Private to store/. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "store/format/block.h"
 #include "store/format/cipher.h"
 

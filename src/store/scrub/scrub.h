@@ -6,7 +6,6 @@
  * One file at a time. All calls but scrub_new, scrub_free and the takers block: offload. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/shared.h"

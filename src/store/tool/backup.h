@@ -10,7 +10,6 @@
  * segment that they need: the run copies the log that is new, and tries newer ones. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

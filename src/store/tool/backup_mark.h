@@ -2,7 +2,6 @@
  * there, so that a check can tell a loss from a gap in the history (docs/internals/format.md). */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

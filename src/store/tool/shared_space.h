@@ -2,7 +2,6 @@
  * as the datasets of a ZFS pool do, and only their figures show it. All functions block. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The state before a backup writes. It borrows both paths. */

@@ -2,8 +2,6 @@
  * directory that they are given, so either path names that store. */
 #pragma once
 
-#include <stdbool.h>
-
 /* A store of ours lies in dir itself, or an error hides whether one does. The functions below then
  * choose dir, and store_access_check names the error. */
 bool store_path_may_have(const char *dir);

@@ -3,7 +3,6 @@
  * unfinished end. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/vec.h"

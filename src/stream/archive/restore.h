@@ -7,7 +7,6 @@
  * nothing. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/archive.h"

@@ -2,7 +2,6 @@
  * api_error.def; texts with a placeholder are completed with api_error_with. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/arena.h"

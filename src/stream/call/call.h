@@ -5,8 +5,6 @@
  * it. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/vec.h"
 #include "base/wait.h"
 #include "bus/bus.h"

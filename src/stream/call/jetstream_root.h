@@ -5,7 +5,6 @@
  * every worker: the catalog mails each change to all of them before anybody is answered. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/map.h"

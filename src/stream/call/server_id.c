@@ -2,7 +2,7 @@
 #include "stream/call/account_hash.h"
 #include "stream/call/remote_request.h"
 
-_Static_assert((int)SERVER_ID_LEN == (int)ACCOUNT_HASH_LEN, "the id is the hash of the name");
+static_assert((int)SERVER_ID_LEN == (int)ACCOUNT_HASH_LEN, "the id is the hash of the name");
 
 void server_peer_id(Slice name, char out[SERVER_ID_LEN + 1]) {
     account_hash_write(name, out);

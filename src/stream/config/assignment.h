@@ -6,7 +6,6 @@
  * So a server may be listed twice: with a lost replica, and with the one that follows it. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

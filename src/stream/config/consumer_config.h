@@ -2,7 +2,6 @@
  * owns its strings. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/arena.h"

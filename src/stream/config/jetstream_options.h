@@ -2,7 +2,6 @@
  * data, filled once before jetstream_open. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "journal/journal.h"

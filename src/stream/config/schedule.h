@@ -2,7 +2,6 @@
  * when, what is stored, and where. No state, no clock. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

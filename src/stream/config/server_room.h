@@ -2,7 +2,6 @@
  * reservations and new replicas pass. Each server measures its own, and reports it each second. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The arrays are by Storage. */

@@ -2,7 +2,6 @@
  * of STREAM.CREATE. Plain data; the slices belong to the config around it. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/slice.h"

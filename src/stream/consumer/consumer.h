@@ -8,7 +8,6 @@
  * roster has its definition. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -9,7 +9,6 @@
  * that is already in a checkpoint does no harm when it is applied again. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

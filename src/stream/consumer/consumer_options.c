@@ -24,7 +24,7 @@ static Slice pack_slice(Packer *packer, Slice slice) {
 }
 
 static MetaPair *pack_pairs(Packer *packer, const MetaPair *pairs, size_t count) {
-    MetaPair *at = pack_bytes(packer, pairs, count * sizeof *pairs, _Alignof(MetaPair));
+    MetaPair *at = pack_bytes(packer, pairs, count * sizeof *pairs, alignof(MetaPair));
     for (size_t i = 0; i < count; i++) {
         MetaPair copy = {pack_slice(packer, pairs[i].key), pack_slice(packer, pairs[i].value)};
         if (at)
@@ -41,7 +41,7 @@ static void pack_config(Packer *packer, const ConsumerConfig *from, ConsumerConf
     to->filters_are_plural = false;
     to->filter_count = 0;
     to->backoff_ns = pack_bytes(packer, from->backoff_ns,
-                                from->backoff_count * sizeof *from->backoff_ns, _Alignof(int64_t));
+                                from->backoff_count * sizeof *from->backoff_ns, alignof(int64_t));
     to->metadata = pack_pairs(packer, from->metadata, from->metadata_count);
     to->description = pack_slice(packer, from->description);
     to->opt_start_time_text = pack_slice(packer, from->opt_start_time_text);
@@ -64,9 +64,9 @@ static ConsumerOptions *options_new(const ConsumerConfig *config, PriorityGroups
     ConsumerConfig ignored;
     Packer packer = {NULL, 0};
     pack_config(&packer, config, &ignored);
-    ConsumerOptions *options = mem_zalloc(sizeof *options + packer.used + _Alignof(Slice));
+    ConsumerOptions *options = mem_zalloc(sizeof *options + packer.used + alignof(Slice));
     /* text is not aligned by itself: the packer's offsets are, from an aligned start on. */
-    size_t skip = (_Alignof(Slice) - (uintptr_t)options->text % _Alignof(Slice)) % _Alignof(Slice);
+    size_t skip = (alignof(Slice) - (uintptr_t)options->text % alignof(Slice)) % alignof(Slice);
     packer = (Packer){options->text + skip, 0};
     pack_config(&packer, config, &options->config);
     options->config.indexed_groups = groups;

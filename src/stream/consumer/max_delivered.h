@@ -4,7 +4,6 @@
  * Nothing limits their number, so a removal leaves a hole. The holes go when they are the most. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/vec.h"

@@ -9,7 +9,6 @@
  * same Pending have been looked up. Look-ups between pending_pin and pending_unpin do not count. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

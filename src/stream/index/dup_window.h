@@ -4,7 +4,6 @@
  * About 55 bytes an id of 22 characters. Times are those of entries: never the clock's. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,7 +1,6 @@
 /* FilterLookup: tells which filters of a long list cover a subject, without comparing each. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/slice.h"

@@ -44,7 +44,7 @@ typedef struct IdBucket {
     uint32_t passed;
     uint32_t ids[BUCKET_IDS];
 } IdBucket;
-_Static_assert(sizeof(IdBucket) == 64, "a bucket is a cache line");
+static_assert(sizeof(IdBucket) == 64, "a bucket is a cache line");
 
 static inline uint8_t tag_of(uint64_t hash) {
     uint8_t tag = (uint8_t)(hash >> 56);

@@ -4,7 +4,6 @@
  * that builds, saves and moves an index use it. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/arena.h"

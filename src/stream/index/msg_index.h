@@ -15,7 +15,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -57,7 +56,7 @@ typedef struct __attribute__((packed, aligned(4))) MsgSlot {
                            large ones as index_file_next gives them */
     uint32_t is_tombstone : 1; /* says that its subject is deleted (KV-Operation, a marker) */
 } MsgSlot;
-_Static_assert(sizeof(MsgSlot) == 28, "slots are many");
+static_assert(sizeof(MsgSlot) == 28, "slots are many");
 
 typedef struct MsgPage MsgPage;
 typedef struct MsgBase MsgBase;

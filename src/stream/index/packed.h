@@ -2,7 +2,6 @@
  * bits a byte, low ones first. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

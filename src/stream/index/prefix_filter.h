@@ -3,8 +3,6 @@
  * account and the tokens before the first wildcard. Any thread. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/slice.h"
 
 typedef struct PrefixFilter PrefixFilter;

@@ -1,7 +1,6 @@
 /* SeqSort: sorts sequences in steps. It is a radix sort by their distance to the lowest. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

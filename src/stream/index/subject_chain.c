@@ -1,5 +1,7 @@
 #include "stream/index/subject_chain.h"
 
+#include <stdckdint.h>
+
 #include "base/assert.h"
 #include "store/index_file/index_link.h"
 
@@ -27,7 +29,7 @@ static uint64_t find_wrapped(const MsgIndex *index, SubjectId subject, uint64_t 
         candidate = live - (live - candidate) % INDEX_FILE_NEXT_PERIOD;
         if (candidate == live && msg_index_get(index, live)->subject == subject)
             return live;
-        if (__builtin_add_overflow(candidate, INDEX_FILE_NEXT_PERIOD, &candidate))
+        if (ckd_add(&candidate, candidate, INDEX_FILE_NEXT_PERIOD))
             break;
     }
     return 0;

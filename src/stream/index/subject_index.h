@@ -20,7 +20,6 @@
  * is often filled again. Pointers to entries are good until the next subject_index_add. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

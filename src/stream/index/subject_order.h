@@ -7,7 +7,6 @@
  * the hooks below, also onto a new index file. Building is done in steps. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/map.h"

@@ -2,7 +2,6 @@
  * sequence. Removed messages stay until they are due or ttl_queue_keep clears them out. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

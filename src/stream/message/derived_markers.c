@@ -1,5 +1,7 @@
 #include "stream/message/derived_markers.h"
 
+#include <stdckdint.h>
+
 #include "base/mem.h"
 #include "proto/bucket.h"
 #include "proto/timefmt.h"
@@ -179,9 +181,8 @@ bool marker_runs_load(Stream *stream, Slice from) {
     for (; count; count--) {
         if (!packed_read_u64(&from, &gap) || !packed_read_u64(&from, &len) ||
             !packed_read_i64(&from, &later_ns) || !packed_read_i64(&from, &run.ttl_ns) ||
-            __builtin_add_overflow(run.end, gap, &run.first) ||
-            __builtin_add_overflow(run.first, len, &run.end) || !run.first || !len ||
-            run.end - 1 > stream->state.last_seq)
+            ckd_add(&run.first, run.end, gap) || ckd_add(&run.end, run.first, len) || !run.first ||
+            !len || run.end - 1 > stream->state.last_seq)
             return false;
         run.due_ns = (int64_t)((uint64_t)run.due_ns + (uint64_t)later_ns);
         push(stream, run);

@@ -11,13 +11,13 @@
  * needed is never taken for nothing. */
 static const uint8_t FRAME_SHARES[LOG_POSITION_SHARE_MASK + 1] = {2, 6, 12, 20, 28, 38, 48, 58};
 enum { SHARE_WHOLE = 64 };
-_Static_assert(RECORD_HEADER_BYTES * 2 / SHARE_WHOLE >= 1, "a record in a frame counts");
+static_assert(RECORD_HEADER_BYTES * 2 / SHARE_WHOLE >= 1, "a record in a frame counts");
 
 typedef struct FrameHead {
     uint32_t raw_len, count;
     uint64_t checksum;
 } FrameHead;
-_Static_assert(sizeof(FrameHead) == FRAME_HEAD_BYTES, "as drawn");
+static_assert(sizeof(FrameHead) == FRAME_HEAD_BYTES, "as drawn");
 
 size_t frame_share_bytes(size_t record_bytes, LogPosition place) {
     return record_bytes * FRAME_SHARES[place & LOG_POSITION_SHARE_MASK] / SHARE_WHOLE;

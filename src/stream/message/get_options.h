@@ -2,7 +2,6 @@
  * (docs/reference/extensions.md). Without such headers nothing of it is looked at. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/arena.h"

@@ -2,7 +2,6 @@
  * and only its home touches it. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "bus/bus.h"

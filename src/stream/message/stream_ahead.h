@@ -5,7 +5,6 @@
  * then they wait together. Steps only look; a message that lies elsewhere is left alone. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/slice.h"

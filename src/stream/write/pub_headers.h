@@ -2,7 +2,6 @@
  * Nats-Expected-*, Nats-Rollup, Nats-TTL and the like. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -10,6 +10,8 @@
  *
  * An index file that is damaged still says where its messages lie: then their records are read. */
 
+#include <stdckdint.h>
+
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/sort.h"
@@ -465,7 +467,7 @@ static Status rebuild_without(Stream *stream, const IndexLayout *layout, uint64_
 
     rebuild.index = index_rebuild_begin(stream, &layout->files);
     for (size_t l = 0; l < layout->files.len; l++)
-        if (__builtin_add_overflow(lost, rebuild_level(&rebuild, layout, l), &lost))
+        if (ckd_add(&lost, lost, rebuild_level(&rebuild, layout, l)))
             lost = UINT64_MAX;
     if (lost)
         journal_note_index_file_lost(stream->js->journal, &stream->group);

@@ -9,7 +9,6 @@
  * written, what was set aside is taken back, slice by slice too. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/slice.h"

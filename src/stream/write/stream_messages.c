@@ -17,8 +17,8 @@
 #include "stream/write/stream_parts.h"
 
 enum { FLAG_BITS = 7, FLAG_SHIFT = 25, SUBJECT_UNKNOWN = 0, SUBJECT_NEW = 1, SUBJECT_KNOWN = 2 };
-_Static_assert(MSG_LEN_MASK == (1 << FLAG_SHIFT) - 1 && FLAG_BITS + FLAG_SHIFT == 32,
-               "flags and length fill 32 bits");
+static_assert(MSG_LEN_MASK == (1 << FLAG_SHIFT) - 1 && FLAG_BITS + FLAG_SHIFT == 32,
+              "flags and length fill 32 bits");
 
 /* ---- save ---- */
 

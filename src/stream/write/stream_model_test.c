@@ -45,7 +45,7 @@ typedef struct ModelId {
 /* What all payloads are made of: few are different. */
 enum { PAYLOAD_MAX = 40, BLOB_MIN = 20 };
 static const char all_p[] = "pppppppppppppppppppppppppppppppppppppppp";
-_Static_assert(sizeof all_p == PAYLOAD_MAX + 1, "so long are they at most");
+static_assert(sizeof all_p == PAYLOAD_MAX + 1, "so long are they at most");
 
 /* The stream as it should be: arrays that are searched from end to end. */
 static struct {

@@ -1,7 +1,6 @@
 /* The reply subject of a fast batch publish: <prefix>.<batch id>.<flow>.<ok|fail>.<seq>.<op>.$FI */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/slice.h"

@@ -4,8 +4,6 @@
  * {"<origin stream>":{"<origin subject>":"<what it had there>"}}. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/slice.h"
