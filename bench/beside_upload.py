@@ -48,8 +48,9 @@ def measure(binary: str, uploads: int, megabytes: int, rate: float) -> tuple[lis
             wire.api(f"STREAM.CREATE.OBJ_{i}", {"name": f"OBJ_{i}", "subjects": [f"$O.{i}.>"]})
         pieces = megabytes * 10**6 // PIECE_BYTES // uploads
         piece_s = PIECE_BYTES * uploads / (rate * 10**6)
+        forking = multiprocessing.get_context("fork")  # a new interpreter would start late
         senders = [
-            multiprocessing.Process(target=upload, args=(server.port, i, pieces, piece_s))
+            forking.Process(target=upload, args=(server.port, i, pieces, piece_s))
             for i in range(uploads)
         ]
         for sender in senders:

@@ -11,7 +11,7 @@ class Certs:
         self.folder, self.authority = folder, authority
         os.makedirs(folder, exist_ok=True)
         self.make_key(authority)
-        self.run("req", "-x509", "-new", "-key", self[f"{authority}.key"], "-subj", f"/O=Test/CN={authority}", "-days", "365", "-out", self[f"{authority}.pem"])
+        self.run("req", "-x509", "-new", "-key", self[f"{authority}.key"], "-subj", f"/O=Test/CN={authority}", "-days", "365", "-addext", "keyUsage = critical, keyCertSign, cRLSign", "-out", self[f"{authority}.pem"])
 
     def __getitem__(self, name):
         return os.path.join(self.folder, name)

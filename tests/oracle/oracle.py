@@ -298,10 +298,11 @@ def work(options, chosen, tasks, results):
 
 def side_by_side(options, chosen):
     """Results in the order of the scenarios, though several run at a time; last what ended badly."""
-    tasks, results, jobs = multiprocessing.Queue(), multiprocessing.Queue(), max(1, min(options.jobs, len(chosen)))
+    forking = multiprocessing.get_context("fork")  # pickle cannot carry the scenarios
+    tasks, results, jobs = forking.Queue(), forking.Queue(), max(1, min(options.jobs, len(chosen)))
     for i in [*range(len(chosen)), *[None] * jobs]:
         tasks.put(i)
-    workers = [multiprocessing.Process(target=work, args=(options, chosen, tasks, results)) for _ in range(jobs)]
+    workers = [forking.Process(target=work, args=(options, chosen, tasks, results)) for _ in range(jobs)]
     for worker in workers:
         worker.start()
     held, at, open_ones, ends = {}, 0, jobs, []

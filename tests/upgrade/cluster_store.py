@@ -266,7 +266,6 @@ def check(binary, fixture, look, differences, cluster=None, go_on=None):
     """Yields what is wrong. go_on: runs last, while the servers are still up."""
     with tempfile.TemporaryDirectory(prefix="hw-upgrade-") as folder:
         with tarfile.open(fixture) as tar:
-            tar.extraction_filter = getattr(tarfile, "data_filter", None)  # Debian 12 has none
             tar.extractall(folder)
         with open(f"{folder}/answers.json") as file:
             want = json.load(file)

@@ -53,7 +53,6 @@ def check(binary, fixture, look, differences):
     name = Path(fixture).name
     alone = pin_all(Cluster(binary, jetstream=True), name, LEVEL)["n1"]
     with tempfile.TemporaryDirectory(prefix="hw-upgrade-") as folder, tarfile.open(fixture) as tar:
-        tar.extraction_filter = getattr(tarfile, "data_filter", None)
         tar.extractall(folder)
         store = Path(shutil.move(f"{folder}/store/n1", f"{alone.dir}/store"), "jetstream")
     before, bytes_before = misses(store), (store / "WITNESS").read_bytes()

@@ -624,7 +624,6 @@ def check(binary, name):
     """Yields what is wrong."""
     with tempfile.TemporaryDirectory(prefix="hw-upgrade-") as folder:
         with tarfile.open(f"{FIXTURES}/{name}.tar.xz") as tar:
-            tar.extraction_filter = getattr(tarfile, "data_filter", None)  # Debian 12 has none
             tar.extractall(folder)
         with open(f"{folder}/answers.json") as file:
             want = json.load(file)
