@@ -12,7 +12,7 @@ from lib.paths import ROOT
 from lib.runner import Skip
 from lib.server import HANG_S
 
-JNATS = ROOT / ".deps/jnats-2.26.0.jar"
+JNATS = ROOT / ".deps/jnats-2.27.0.jar"
 JAVA = "java", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-cp", JNATS
 SOURCES = ROOT / "tests/s3/java"
 END_JOBS = "trap 'kill $(jobs -p) 2>/dev/null || :' EXIT\n"
