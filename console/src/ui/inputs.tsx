@@ -72,7 +72,7 @@ export function Input({
   return (
     <input
       ref={input}
-      type={type}
+      type={type as "search"} // Preact's types take one kind of input at a time
       step={1}
       aria-label={label}
       placeholder={placeholder}

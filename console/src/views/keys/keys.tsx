@@ -82,7 +82,7 @@ function KeyList() {
   // A later change must not take a secret from the page before it is copied.
   const onDone = (next: Outcome) => setOutcome(({ key }) => ({ key, ...next }));
   // A new key is missing from the list at first. One that leaves the list has been revoked.
-  const lastListed = useRef<string>();
+  const lastListed = useRef<string | undefined>(undefined);
   const id = outcome.key?.access_key;
   const isListed = list.data?.keys.some((key) => key.access_key === id);
   if (isListed) lastListed.current = id;
