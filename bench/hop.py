@@ -37,7 +37,7 @@ SHAPES = {
 }
 
 
-def stand_in(early: Wire, running: "subprocess.Popen[bytes]") -> bytes:
+def stand_in(early: Wire, running: subprocess.Popen[bytes]) -> bytes:
     """Subscribed before the generator was, as its first message does not wait until the other
     server has heard of it. Leaves when that one comes; what it got is answered."""
     came = [early.take(lambda op: isinstance(op, Msg) and op.data)]

@@ -122,7 +122,7 @@ class Client:
         self.request([request])
         return not self.next().is_error()
 
-    def reaches(self, subject: str, other: "Client") -> bool:
+    def reaches(self, subject: str, other: Client) -> bool:
         """The other client gets the request, or this one hears that nobody has subscribed."""
         self.request([Message(subject)])
         while ready := select.select([self.socket, other.socket], [], [], HANG_S)[0]:

@@ -6,7 +6,6 @@ import os
 import ssl
 import time
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
 
 import nats
 from nats.aio.client import Client
@@ -19,8 +18,6 @@ TEMPORARY = {10008, 10158, 10167}  # no leader; the first attempt is still under
 
 # Else the client waits 30 s for a silent server to close TLS.
 asyncio.constants.SSL_SHUTDOWN_TIMEOUT = 2
-
-Result = TypeVar("Result")
 
 
 async def connect() -> Client:
@@ -44,7 +41,7 @@ def is_temporary(error: Exception) -> bool:
     return isinstance(error, (TimeoutError, OutboundBufferLimitError, *no_receiver))
 
 
-async def retry(call: Callable[[], Awaitable[Result]]) -> Result:
+async def retry[Result](call: Callable[[], Awaitable[Result]]) -> Result:
     """A call that got no answer may have taken effect, so it must be safe to repeat."""
     deadline = time.monotonic() + PATIENCE_S
     while True:

@@ -11,7 +11,7 @@ import os
 import selectors
 import threading
 from collections.abc import Awaitable, Callable, Iterable
-from typing import Any, TypeVar
+from typing import Any
 
 from asgiref.sync import sync_to_async
 from django.contrib.sessions.backends import cache as cache_sessions
@@ -21,7 +21,6 @@ from nats.aio.client import Client
 
 from .redis_bucket import BucketError, RedisBucket
 
-T = TypeVar("T")
 Version = int | None
 
 CONNECT_DEFAULTS: dict[str, Any] = {
@@ -42,7 +41,7 @@ class Connection:
         self._loop: asyncio.AbstractEventLoop | None = None
         self._connecting: asyncio.Task[None] | None = None
 
-    def call(self, command: Callable[[RedisBucket], Awaitable[T]]) -> T:
+    def call[T](self, command: Callable[[RedisBucket], Awaitable[T]]) -> T:
         with self._starting:
             if not self._loop:
                 # Not epoll, whose state a forked child would share, and change when it exits.
@@ -50,7 +49,7 @@ class Connection:
                 threading.Thread(target=self._loop.run_forever, daemon=True).start()
         return asyncio.run_coroutine_threadsafe(self._run(command), self._loop).result()
 
-    async def _run(self, command: Callable[[RedisBucket], Awaitable[T]]) -> T:
+    async def _run[T](self, command: Callable[[RedisBucket], Awaitable[T]]) -> T:
         bucket, task = self._bucket, self._connecting
         if not task or (task.done() and (task.exception() or bucket.nc.is_closed)):
             bucket.nc = Client()
@@ -77,7 +76,7 @@ class HoldwaterCache(BaseCache):
         servers = location.split(",") if isinstance(location, str) else list(location)
         self._settings = (servers, params.get("OPTIONS", {}))
 
-    def _call(self, command: Callable[[RedisBucket], Awaitable[T]]) -> T:
+    def _call[T](self, command: Callable[[RedisBucket], Awaitable[T]]) -> T:
         owner = (os.getpid(), repr(self._settings))
         if owner not in _connections:
             _connections.setdefault(owner, Connection(*self._settings))
