@@ -34,7 +34,7 @@ flock 9
 
 made=$kept/$key.c
 if [ ! -f "$made" ]; then
-    command -v npm >/dev/null || give_up "npm is missing (apt install npm)"
+    command -v npm >/dev/null || give_up "npm is missing (see docs/guide/install.md)"
     rm -rf "$kept/stage/src"
     cp -r --no-preserve=mode "${sources[@]}" "$kept/stage"
     cd "$kept/stage"

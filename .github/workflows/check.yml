@@ -45,6 +45,11 @@ jobs:
           fetch-depth: 0 # upgrades are tested from the released commits
           persist-credentials: false
 
+      - name: Install micromamba, with which tools/install gets the languages
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+
       - name: Keep the released servers, the consensus engine and the record of analysed files
         uses: actions/cache@v4
         with:

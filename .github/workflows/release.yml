@@ -55,10 +55,16 @@ jobs:
             docker compose down --volumes
           done
 
+      - name: Install micromamba, with which tools/install gets the languages
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+
       # Debian 12 has the oldest glibc that is supported.
       - name: Build the package and the tarball
         run: |
-          docker run --rm -v "$PWD:/source" -w /source debian:bookworm sh -ec '
+          docker run --rm -v "$PWD:/source" -w /source \
+            -v "$(command -v micromamba):/usr/local/bin/micromamba:ro" debian:bookworm sh -ec '
             apt-get update
             apt-get install -y --no-install-recommends git
             git config --global --add safe.directory /source

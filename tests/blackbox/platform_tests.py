@@ -1,7 +1,6 @@
 """The server and tools/install on systems unlike the developer's."""
 
 import os
-import pty
 import shutil
 import subprocess
 import sys
@@ -25,15 +24,22 @@ with Server(sys.argv[1], directory=sys.argv[2]) as server:
     asyncio.run(put(server.port))
 """
 
-# It would remove a package, and it prints what it is told to install.
-APT_GET = """case "$*" in
-*--simulate*) echo "Remv cargo [0.66]" ;;
-*install*) echo "apt-get $*"; exit 1 ;;
-esac"""
+PRESENT = {
+    **dict.fromkeys(["meson", "ninja", "pkg-config", "make", "mold", "npm", "strip"], "true"),
+    "cargo": "echo cargo 1.100.0",
+    "cc": "echo 16.1.0",
+    "id": "echo 0",
+    "node": "echo v26.0.0",
+}
+
+# It installs a cargo of the version that it is asked for, which is its last argument.
+MICROMAMBA = """for word; do [ "$last" != --prefix ] || prefix=$word; last=$word; done
+mkdir -p "$prefix/bin"
+printf '#!/bin/sh\\necho cargo %s.0\\n' "${last#rust=}" >"$prefix/bin/cargo"
+chmod +x "$prefix/bin/cargo" """
 
 # Each command finds the lock taken twice.
-BUSY_APT_GET = """case "$*" in *--simulate*) exit ;; esac
-printf x >>"${0%/*}/$2.tries"
+BUSY_APT_GET = """printf x >>"${0%/*}/$2.tries"
 if [ "$(cat "${0%/*}/$2.tries")" != xxx ]; then
     echo "E: Could not get lock /var/lib/$2/lock. It is held by process 7 (apt-get)" >&2
     exit 100
@@ -45,17 +51,19 @@ def run(*words, stdin=subprocess.DEVNULL, **options):
     return subprocess.run(words, stdin=stdin, capture_output=True, text=True, **options)
 
 
-def install(what, scripts, **options):
-    """Runs tools/install where the build tools and apt are these scripts, and nothing else."""
-    present = dict.fromkeys(["cc", "meson", "ninja", "pkg-config", "make", "npm"], "true")
-    with tempfile.TemporaryDirectory() as folder:
-        for name, script in {**present, "id": "echo 0", **scripts}.items():
+def install(what, scripts, **env):
+    """Runs a copy of tools/install where the build tools and apt are these scripts, and nothing else."""
+    with tempfile.TemporaryDirectory() as checkout:
+        folder = Path(checkout, "tools")
+        folder.mkdir()
+        shutil.copy(ROOT / "tools/install", folder)
+        for name, script in {**PRESENT, **scripts}.items():
             Path(folder, name).write_text(f"#!/bin/sh\n{script}\n")
             Path(folder, name).chmod(0o755)
-        for name in "bash cat dirname echo env getconf sed tail uname xargs".split():
+        for name in "bash cat chmod dirname echo env getconf ln mkdir sed sort tail uname xargs".split():
             if name not in scripts:
                 Path(folder, name).symlink_to(shutil.which(name))
-        return run(ROOT / "tools/install", what, env={"PATH": folder}, **options)
+        return run(folder / "install", what, env={"PATH": folder, **env})
 
 
 @test()
@@ -71,23 +79,35 @@ def without_apt_only_what_is_missing_is_named(context):
 
 
 @test()
-def no_package_is_removed_without_consent(context):
-    debian = {
-        "cargo": "echo cargo 1.65.0",
-        "apt-get": APT_GET,
-        "apt-cache": "echo Candidate: 1.63",
-        "dpkg": "true",
-    }
-    done = install("cluster", debian)
-    assert done.returncode == 1 and "would remove: cargo" in done.stderr, done
-    assert "rustup" in done.stderr and "install -y" not in done.stderr, done
-    for answer, installs in ((b"\n", False), (b"y\n", True)):
-        keyboard, terminal = pty.openpty()
-        os.write(keyboard, answer)
-        done = install("cluster", debian, stdin=terminal)
-        os.close(keyboard)
-        os.close(terminal)
-        assert ("install -y" in done.stderr) == installs, done
+def an_old_language_is_named_only_for_what_needs_it(context):
+    old_rust = {"cargo": "echo cargo 1.99.0"}
+    assert install("build", old_rust).returncode == 0
+    done = install("cluster", old_rust)
+    assert done.returncode == 1 and "Rust 1.100 or newer" in done.stderr and "cargo is 1.99.0" in done.stderr, done
+    assert "with micromamba" in done.stderr, done
+    done = install("build", {"node": "echo v24.9.0"})
+    assert done.returncode == 0 and "optional: Node.js 26" in done.stderr, done
+    for version, code in ("15.2.0", 1), ("16.1.0", 0), ("clang 21.1.8", 1), ("clang 22.1.8", 0):
+        done = install("build", {"cc": f"echo {version}"})
+        assert done.returncode == code and ("too old" in done.stderr) == bool(code), done
+
+
+@test()
+def micromamba_installs_only_a_language_that_is_too_old(context):
+    done = install("cluster", {"micromamba": MICROMAMBA})
+    assert done.returncode == 0 and "installing" not in done.stderr, done
+    done = install("cluster", {"micromamba": MICROMAMBA, "cargo": "echo cargo 1.65.0"})
+    assert done.returncode == 0 and done.stderr.count("installing") == 1, done
+    done = install("cluster", {"micromamba": "echo no such package; exit 1", "cargo": "echo cargo 1.65.0"})
+    assert done.returncode == 1 and "no such package" in done.stderr and "missing: Rust" in done.stderr, done
+    done = install("build", {"micromamba": MICROMAMBA, "chosen": "echo 12.2.0"}, CC="chosen")
+    assert done.returncode == 1 and "chosen is 12.2.0" in done.stderr and "installing" not in done.stderr, done
+
+
+@test()
+def no_package_is_removed(context):
+    done = install("build", {"pkg-config": '[ "$1" != expat ]', "apt-get": 'echo "apt-get $*"; exit 1'})
+    assert done.returncode == 1 and "--no-remove libexpat1-dev" in done.stderr, done
 
 
 @test()

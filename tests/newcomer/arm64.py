@@ -2,7 +2,7 @@
 """Cross-compiles the server and its unit tests for arm64 and runs them under qemu-user. The server
 then opens the upgrade fixtures, which were written on amd64.
 
-Needs Debian on amd64 after `tools/install all`, the package qemu-user, and Rust's standard library
+Needs Debian 12 on amd64 after `tools/install all`, the package qemu-user, and Rust's standard library
 for arm64 (`rustup target add aarch64-unknown-linux-gnu`). It installs nothing: the libraries for
 arm64 are unpacked into the work folder. It takes about an hour of CPU."""
 
@@ -16,13 +16,14 @@ from pathlib import Path
 from page import ROOT
 
 TRIPLET = "aarch64-linux-gnu"
-LIBRARIES = """libc6-dev libcmocka-dev libcrypt-dev libcurl4-openssl-dev libjansson-dev liblz4-dev libsodium-dev
-    libssl-dev libwslay-dev libxxhash-dev zlib1g-dev""".split()
+LIBRARIES = """libc6-dev libcmocka-dev libcrypt-dev libcurl4-openssl-dev libexpat1-dev libgcc-12-dev libjansson-dev
+    liblz4-dev libsodium-dev libssl-dev libwslay-dev libxxhash-dev zlib1g-dev""".split()
 CROSS_FILE = """
 [binaries]
-c = '{triplet}-gcc'
-ar = '{triplet}-gcc-ar'
-strip = '{triplet}-strip'
+c = ['clang-22', '--target={triplet}', '--sysroot={root}']
+c_ld = 'mold'
+ar = 'llvm-ar-22'
+strip = 'llvm-strip-22'
 pkgconfig = 'pkg-config'
 exe_wrapper = ['qemu-aarch64', '-L', '{root}']
 
@@ -31,8 +32,7 @@ sys_root = '{root}'
 pkg_config_libdir = '{root}/usr/lib/{triplet}/pkgconfig'
 
 [built-in options]
-c_args = ['--sysroot={root}', '-g0']
-c_link_args = ['--sysroot={root}']
+c_args = ['-g0']
 
 [host_machine]
 system = 'linux'

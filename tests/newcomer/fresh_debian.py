@@ -3,7 +3,7 @@
 code block of the README as printed, and the commands that install the clients. Then, on a second fresh system, the tarball is run and the
 package is installed, used, upgraded and removed. Those of an older release must work on a newer.
 
-Needs root, debootstrap, the package registries, and ports 4222 and 8222 free. It tests the last
+Needs root, debootstrap, micromamba, the package registries, and ports 4222 and 8222 free. It tests the last
 commit, and takes a quarter of an hour for each release on two cores."""
 
 import argparse
@@ -22,7 +22,7 @@ CLONE = "git clone /holdwater.bundle holdwater\ncd holdwater"
 
 # What a person does with a command that does not return: leaves it in another terminal.
 PRELUDE = f"""
-export PIP_CERT={BUNDLE} NODE_EXTRA_CA_CERTS={BUNDLE}
+export SSL_CERT_FILE={BUNDLE} PIP_CERT={BUNDLE} NODE_EXTRA_CA_CERTS={BUNDLE}
 page() {{ (exec 3<>/dev/tcp/127.0.0.1/8222 && printf 'GET %s HTTP/1.0\\r\\nHost: 127.0.0.1:8222\\r\\n\\r\\n' "$1" >&3 && cat <&3); }}
 serve() {{
     "$@" & server=$!
@@ -102,7 +102,7 @@ def fresh_system(base, root):
 def readme_script(has_check):
     (_, start), (_, steps), (_, program) = blocks(ROOT / "README.md")
     install = re.search("`(npm install .*?)`", (ROOT / "README.md").read_text())[1]
-    (clients,) = [code for _, code in blocks(ROOT / "docs/guide/install.md") if "go install" in code]
+    (clients,) = [code for _, code in blocks(ROOT / "docs/guide/install.md") if "tools/install" in code]
     return f"""{CLONE}
 serve ./run; kill $server; wait $server
 {start.strip()} 2>run.log & server=$!
@@ -110,10 +110,10 @@ until grep -q '^Ctrl-C' run.log; do [ -d /proc/$server ]; sleep 1; done
 sudo apt-get install -y -qq curl
 PID=$(sed -n 's/^Process ids: n1 \\([0-9]*\\).*/\\1/p' run.log)
 ({steps.replace("PID", "$PID")}) | grep 'Still here'
+{clients}
 {install}
 grep -m1 'checkout is on' <(timeout 60 node --input-type=module -e {shlex.quote(program)})
 kill $server; wait $server
-{clients}
 {"./check" if has_check else ""}
 ./package
 cp "$(command -v nats)" build-package/*.{{deb,tar.gz}} /tmp
@@ -136,6 +136,7 @@ def main():
     parser.add_argument("--check", action="store_true", help="run the README's ./check too")
     parser.add_argument("--only-check", action="store_true", help="nothing but ./check in a fresh clone")
     options = parser.parse_args()
+    micromamba = shutil.which("micromamba") or parser.error("micromamba is not on the PATH")
     passed, builders = 0, []
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
@@ -145,6 +146,7 @@ def main():
                 tools = "--include=sudo,ca-certificates,git"
                 run("debootstrap", "--variant=minbase", tools, release, base)
             root = fresh_system(base, folder / release)
+            shutil.copy(micromamba, root / "usr/local/bin")
             run("git", "-C", ROOT, "bundle", "create", root / "holdwater.bundle", "HEAD")
             if options.only_check:
                 inside(root, f"{CLONE}\n./check\n")
