@@ -57,8 +57,7 @@ def unpack(release: Release, folder: Path) -> Done:
 
 
 def llvm(tool: str) -> str:
-    """Version 22, which CI has, or else the system's."""
-    return f"{tool}-22" if shutil.which(f"{tool}-22") else tool
+    return f"{tool}-22"
 
 
 @dataclass
@@ -160,7 +159,9 @@ class EarlierBuild(Build):
         self._release = release
         self._sources = ROOT / f"build-{release.name}"
         self._kept = CACHE / "releases" / release.commit[:8] / "holdwater"
-        cheapest = ("--buildtype=plain", "-Dc_args=-w", "-Dwerror=false")
+        # They were written for compilers whose {0} cleared a whole union.
+        c_args = "-Dc_args=-w -fzero-init-padding-bits=all"
+        cheapest = ("--buildtype=plain", c_args, "-Dwerror=false")
         features = (CLUSTERS, "-Dconsole=disabled") if release.level else ()
         super().__init__(
             tally, f"{self._sources.name}/build", (str(self._sources), *cheapest, *features)

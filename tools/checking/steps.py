@@ -103,6 +103,7 @@ def clang_tidy() -> list[str]:
         "--header-filter=(^|/)(src|tests|fuzz)/",
         f"--line-filter={json.dumps([*exempt, {'name': '.c'}, {'name': '.h'}])}",
         "--extra-arg=-Wno-ignored-optimization-argument",
+        "--extra-arg=-Wno-enum-float-conversion",
         "--warnings-as-errors=*",
     ]
 
@@ -146,8 +147,9 @@ def analyse(context: Context) -> None:
     files = _with_includers(context.changed) if context.changed else c_files(".c")
     fuzzers = {file for file in files if file.startswith("fuzz/")}
     tests = {file for file in files if file.startswith("tests/") or file.endswith("_test.c")}
-    # Tests may run a shell, and include the file that they mutate.
-    of_tests = ["--checks=-cert-env33-c,-bugprone-suspicious-include"]
+    # Tests may run a shell, scan numbers that they expect, and include the file that they mutate.
+    allowed = ("command-processor", "unchecked-string-to-number-conversion", "suspicious-include")
+    of_tests = [",".join(["--checks=-cert-env33-c", *(f"-bugprone-{name}" for name in allowed)])]
     for kind, build, options in (
         (sorted(set(files) - tests - fuzzers), context.builds.plain, []),
         (sorted(tests), context.builds.plain, of_tests),
@@ -171,11 +173,13 @@ def arm64(context: Context) -> None:
             kept = ("-D", "-W", "-std", "-isystem")
             flags = tuple(word for word in shlex.split(compiler) if word.startswith(kept))
             by_flags.setdefault(flags, []).append(file)
-    words = ["aarch64-linux-gnu-gcc", "-fsyntax-only", "-fsigned-char", "-O1", "-Isrc"]
+    words = [llvm("clang"), "--target=aarch64-linux-gnu", "-fsyntax-only", "-fsigned-char", "-Isrc"]
+    words += ["-O1", "-isystem/usr/aarch64-linux-gnu/include"]
     for folder in ("", sysconfig.get_config_var("MULTIARCH")):
         words.append(f"-idirafter/usr/include/{folder}")
     for flags, files in by_flags.items():
-        _analyse_files(context, "arm64", [*words, *flags], dict.fromkeys(files, ""))
+        compile_words = [*words, *flags, "-Wno-enum-float-conversion"]
+        _analyse_files(context, "arm64", compile_words, dict.fromkeys(files, ""))
 
 
 def _make_tests(context: Context) -> bool:

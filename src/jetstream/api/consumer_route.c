@@ -138,8 +138,10 @@ static Consumer *locate_consumer(ApiPort *port, Slice stream, Slice consumer,
     if (way == TO_HOST && ref->replication.read_server && send_to_read_replica(port, ref, message))
         return NULL;
     /* The link to a leader elsewhere is on ref->home too. */
-    switch (ref->home == port->port.home ? stream_route(port->api->js, ref, NEED_CONSUMERS)
-                                         : ROUTE_OTHER_WORKER) {
+    const Route route = ref->home == port->port.home
+                            ? stream_route(port->api->js, ref, NEED_CONSUMERS)
+                            : ROUTE_OTHER_WORKER;
+    switch (route) {
     case ROUTE_HERE:
         return find_served(port, ref->stream, consumer, message);
     case ROUTE_OTHER_WORKER:

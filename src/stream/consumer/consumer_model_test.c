@@ -380,7 +380,7 @@ static void step(bool may_refuse) {
     case 14:
         op_delete();
         break;
-    case 15:
+    default:
         if (pick(12) == 0)
             op_purge_all();
         else if (may_refuse && pick(3) == 0)

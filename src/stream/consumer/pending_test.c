@@ -97,7 +97,7 @@ static void random_entries_agree_with_a_plain_table(void **state) {
                     pending_set_due(&pending, entry,
                                     naive[i].due_ns = now_ns + 1 + rand_below(&rand, 300));
                 break;
-            case 7:
+            default:
                 now_ns += rand_below(&rand, 20);
                 check_due(&pending, naive, now_ns, &rand);
                 break;

@@ -448,7 +448,8 @@ static void positions_come_back_as_they_were_saved(void **state) {
     SourcePositions positions = {0}, loaded = {0};
     Buf saved = {0};
     for (uint64_t i = 0; i < SOURCE_POSITIONS_MAX + 3; i++) {
-        SourceEntry entry = {.key = ~i, .seq = i * i, .identity = "abcdefgh"};
+        SourceEntry entry = {
+            .key = ~i, .seq = i * i, .identity = {'a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'}};
         source_positions_set(&positions, &entry);
     }
     assert_null(source_positions_find(&positions, ~(uint64_t)2));
