@@ -11,8 +11,9 @@ from checking.kinds import Context, KnownFailure
 
 CORRECTIONS = ROOT / "tests/upgrade/corrections.toml"
 INSTALLED = (".deps", "examples/javascript/node_modules", "tests/s3/javascript/node_modules")
-# It stands for an outside service, of which today's server may use more.
-FAKE_S3 = "tests/lib/fake_s3.py"
+# The first stands for an outside service, of which today's server may use more. The second makes
+# certificates that today's Python accepts.
+OF_TODAY = ("tests/lib/fake_s3.py", "tests/lib/certs.py")
 
 
 def chosen_release() -> Release:
@@ -31,7 +32,8 @@ def check_out(context: Context, step: str, release: Release) -> Path | None:
     for folder in INSTALLED:
         if (tree / folder).parent.is_dir():
             (tree / folder).symlink_to(ROOT / folder)
-    shutil.copy(ROOT / FAKE_S3, tree / FAKE_S3)
+    for file in OF_TODAY:
+        shutil.copy(ROOT / file, tree / file)
     return tree
 
 

@@ -174,7 +174,7 @@ def arm64(context: Context) -> None:
             flags = tuple(word for word in shlex.split(compiler) if word.startswith(kept))
             by_flags.setdefault(flags, []).append(file)
     words = [llvm("clang"), "--target=aarch64-linux-gnu", "-fsyntax-only", "-fsigned-char", "-Isrc"]
-    words += ["-O1", "-isystem/usr/aarch64-linux-gnu/include"]
+    words += ["-O1", f"-I{build.name}/src/command", "-isystem/usr/aarch64-linux-gnu/include"]
     for folder in ("", sysconfig.get_config_var("MULTIARCH")):
         words.append(f"-idirafter/usr/include/{folder}")
     for flags, files in by_flags.items():
