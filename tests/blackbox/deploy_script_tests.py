@@ -76,7 +76,7 @@ def deploy_stops_at_a_refused_reload_and_leaves_that_host_as_it_was(context):
         site.common("max_payload: 2MB")
         assert site.deploy(failing="b reload", code=1) == "a reload, b reload" and "stopped at b" in site.said
         assert site.hosts_with("max_payload") == "a"
-        assert site.deploy("c") == "c reload"
+        assert site.deploy("c") == "c reload" and "was not checked" in site.said
         assert site.deploy() == "a reload, b reload, c reload, status" and site.hosts_with("max_payload") == "abc"
         assert site.deploy(failing="status", code=1).endswith("c reload, status")
 

@@ -359,4 +359,6 @@ if [ $mode != restore ] && [ -z "$named" ]; then
     await_cluster "all hosts are done, but something is wrong"
     cat "$work/status"
     check_reloads
+elif [ $mode != restore ]; then
+    echo 'The cluster was not checked, as you have named hosts. See `holdwater status`, also for a refused reload.'
 fi
