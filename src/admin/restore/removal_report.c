@@ -72,7 +72,9 @@ bool removal_report_print(Side *to, const char *account, const json_t *found) {
         buf_append_lit(&out, "\nThe backups show no deletion, purge or delete. For later ones, run "
                              "`holdwater backup --cluster` first.\n");
     if (count)
-        buf_append_lit(&out, "\nRun a command with this target and login for a preview, and then "
+        buf_append_lit(&out, "\nOf each stream, this has the last removal and up to four large "
+                             "earlier ones. --json has all.\n"
+                             "Run a command with this target and login for a preview, and then "
                              "without --dry-run.\n");
     if (is_written)
         print_safely(stdout, "%s", buf_text(&out));
