@@ -14,7 +14,7 @@ from lib.server import until
 from lib.volume import occupy
 
 SECTOR, BLOCK, MIB = 512, 4096, 1 << 20
-FIBMAP, SYS_PROCESS_MADVISE, MADV_PAGEOUT = 1, 440, 21
+FIBMAP, SYS_PIDFD_OPEN, SYS_PROCESS_MADVISE, MADV_PAGEOUT = 1, 434, 440, 21
 
 
 def run(*words):
@@ -99,7 +99,8 @@ class Volume:
 
 def page_out(pid, path):
     """As a lack of memory does."""
-    process = os.pidfd_open(pid)
+    process = ctypes.CDLL(None).syscall(SYS_PIDFD_OPEN, pid, 0)  # not each build of Python has os.pidfd_open
+    assert process >= 0, pid
     for line in Path(f"/proc/{pid}/maps").read_text().splitlines():
         if line.endswith(str(path)):
             begin, end = (int(address, 16) for address in line.split()[0].split("-"))
