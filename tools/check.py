@@ -2,7 +2,7 @@
 """Installs what is missing, builds and runs the tests: ./check.
 
   ./check                 one build, then: {basic},
-                          without the tests of tests/slow.txt, and with a tenth of the seeds
+                          without the slow tests, and with a tenth of the seeds
   ./check --all           those in full, then the other steps, with more tools; CI runs this
   ./check STEP ...        only these; "asan" includes "asan-sim" and "asan-servers", and so on
   ./check --changed       what can have broken since the upstream branch, or else by the last commit

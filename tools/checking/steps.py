@@ -37,6 +37,9 @@ NOT_ANALYSED = """base/assert.h base/list.h call/api_error.h config/consumer_con
     config/stream_config.h sim/replica_sim_test.c sim/whole_look.c"""
 ANALYSE_BATCH = 100
 SLOW_UNDER_TSAN = ("checkpointer_test", "scrubber_test")  # only in --suites
+# A plain ./check leaves these out. They take almost half of the unit tests' time.
+SLOW_UNIT_TESTS = """backup_race_test backup_test index_file_test large_expiry_test log_test
+    stream_model_test"""
 
 
 def tidy(context: Context) -> None:
@@ -190,8 +193,11 @@ def _make_tests(context: Context) -> bool:
 
 
 def unit(context: Context) -> None:
+    build = context.builds.plain
     if _make_tests(context):
-        meson(context, "unit", context.builds.plain, ["--no-suite", "sim"])
+        slow = SLOW_UNIT_TESTS.split() if context.is_quick and not context.changed else []
+        tests = build.tests(lambda suites: "sim" not in suites)
+        meson(context, "unit", build, [name for name in tests if name not in slow])
 
 
 def _seeds(build: Build, sims: Mapping[str, Sequence[tuple[int, int]]]) -> dict[str, list[str]]:
