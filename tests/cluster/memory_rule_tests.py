@@ -102,7 +102,9 @@ def update(member, **changes):
 
 
 def lower_limit(member):
+    """A server reads its limit only every few seconds."""
     resource.prlimit(member.process.pid, resource.RLIMIT_RSS, (LIMIT, resource.RLIM_INFINITY))
+    until(lambda: member.metric("holdwater_memory_limit_bytes") == LIMIT, "the new limit")
 
 
 @test(only_ours=True)
