@@ -12,8 +12,8 @@ from checking.kinds import Context, KnownFailure
 CORRECTIONS = ROOT / "tests/upgrade/corrections.toml"
 INSTALLED = (".deps", "examples/javascript/node_modules", "tests/s3/javascript/node_modules")
 # The first stands for an outside service, of which today's server may use more. The second makes
-# certificates that today's Python accepts.
-OF_TODAY = ("tests/lib/fake_s3.py", "tests/lib/certs.py")
+# certificates that today's Python accepts, and the third packs what today's compiler has built.
+OF_TODAY = ("tests/lib/fake_s3.py", "tests/lib/certs.py", "packaging/assemble")
 
 
 def chosen_release() -> Release:
