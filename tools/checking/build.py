@@ -159,9 +159,9 @@ class EarlierBuild(Build):
         self._release = release
         self._sources = ROOT / f"build-{release.name}"
         self._kept = CACHE / "releases" / release.commit[:8] / "holdwater"
-        # They were written for compilers whose {0} cleared a whole union.
-        c_args = "-Dc_args=-w -fzero-init-padding-bits=all"
-        cheapest = ("--buildtype=plain", c_args, "-Dwerror=false")
+        # They were written for compilers whose {0} cleared a whole union. Only GCC has the flag.
+        zeroing = "" if "clang" in self._compiler() else " -fzero-init-padding-bits=all"
+        cheapest = ("--buildtype=plain", f"-Dc_args=-w{zeroing}", "-Dwerror=false")
         features = (CLUSTERS, "-Dconsole=disabled") if release.level else ()
         super().__init__(
             tally, f"{self._sources.name}/build", (str(self._sources), *cheapest, *features)
