@@ -7,7 +7,7 @@ from checking.command import ROOT, run
 from checking.kinds import Context
 from checking.steps import BASIC, STEPS
 
-OF_THE_SERVER = (*BASIC, "s3", "oracle")
+OF_THE_SERVER = (*BASIC, "s3", "redis", "oracle")
 OF_THE_MANUAL = ("blackbox", "cluster", "s3", "examples")  # these run its commands
 # Every rule that fits a file counts. A folder of tests/ also selects the step of its name.
 RULES: dict[str, tuple[str, ...]] = {

@@ -383,6 +383,11 @@ def s3(context: Context) -> None:
     _server_step(context, "s3", "tests/s3/run.py", _layer(context), *brief, "--binary")
 
 
+def redis(context: Context) -> None:
+    """The Redis port with real libraries, and beside Valkey."""
+    _server_step(context, "redis", "tests/redis/run.py", _layer(context), "--binary")
+
+
 def _released(context: Context, step: str, wanted: Sequence[Release]) -> dict[Release, str]:
     """Their servers. The tally is told of each one that is missing."""
     servers = {}
@@ -648,8 +653,8 @@ def _by_name(*steps: Step) -> dict[str, Step]:
 WITH_SERVERS = _by_name(
     *(cluster, blackbox, upgrade, examples),
     *(genuine, oracle, crash, faults, interop, operations, rolling, chaos, lives, search_lives),
-    *(s3, asan_servers, console, console_findings, quick, suites, outside, tsan_servers, logins),
-    *(planted, promise_cluster, promise_blackbox, promise_s3),
+    *(s3, redis, asan_servers, console, console_findings, quick, suites, outside, tsan_servers),
+    *(logins, planted, promise_cluster, promise_blackbox, promise_s3),
 )
 TEST_PROGRAMS = _by_name(unit, sim, releases, asan, tsan, asan_sim)
 COMPUTING = _by_name(
