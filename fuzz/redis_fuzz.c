@@ -3,10 +3,10 @@
 #include <assert.h>
 #include <jansson.h>
 
-#include "admin/redis/redis_key.h"
 #include "admin/redis/redis_slots.h"
 #include "admin/redis/redis_url.h"
 #include "admin/redis/redis_value.h"
+#include "proto/redis/redis_key.h"
 #include "proto/subject.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -17,7 +17,8 @@ MAY_INCLUDE = {  # docs/internals/architecture.md has the same table with the re
     "stream": ["base", "proto", "io", "store", "bus", "journal"],
     "catalog": ["base", "proto", "io", "store", "bus", "journal", "stream"],
     "object": ["base", "proto", "io", "store", "bus", "journal", "stream", "catalog"],
-    "jetstream": ["base", "proto", "io", "store", "bus", "journal", "stream", "catalog", "object"],
+    "redis": ["base", "proto", "io", "store", "bus", "journal", "stream", "catalog", "object"],
+    "jetstream": ["base", "proto", "io", "store", "bus", "journal", "stream", "catalog", "object", "redis"],
     "takeover": ["base", "proto", "io", "store", "bus", "journal", "stream", "catalog", "object", "jetstream"],
     "leafnode": ["base", "proto", "io", "tls", "compression", "store", "bus", "journal", "auth", "stream", "catalog", "object", "jetstream"],
     "cluster": ["base", "proto", "io", "tls", "compression", "store", "bus", "journal", "auth", "stream", "catalog", "object", "jetstream"],
@@ -26,6 +27,7 @@ MAY_INCLUDE = {  # docs/internals/architecture.md has the same table with the re
     "front/http": ["base", "proto", "io", "tls", "bus", "auth", "store", "journal", "stream", "catalog", "object", "jetstream", "monitor"],
     "front/mqtt": ["base", "proto", "io", "bus", "auth", "stream", "catalog", "object", "jetstream", "front/client"],
     "front/s3": ["base", "proto", "io", "tls", "bus", "auth", "store", "journal", "stream", "catalog", "object", "jetstream", "monitor", "front/client", "front/http"],
+    "front/redis": ["base", "proto", "io", "tls", "bus", "auth", "journal", "stream", "catalog", "object", "redis", "jetstream", "monitor", "front/client"],
     "front/websocket": ["base", "proto", "io", "tls"],
     "cli": ["base"],
     "admin": ["base", "cli", "proto", "io"],
@@ -33,7 +35,7 @@ MAY_INCLUDE = {  # docs/internals/architecture.md has the same table with the re
     "check": ["base", "proto", "io", "store", "stream", "catalog", "jetstream", "cli", "config"],
     "backup": ["base", "proto", "io", "http_client", "store", "journal", "catalog", "object", "monitor", "front/s3", "config", "check"],
     "command": ["base", "proto", "io", "tls", "http_client", "store", "stream", "catalog", "object", "takeover", "monitor", "cli", "config", "check", "backup"],
-    "server": ["base", "cli", "proto", "io", "tls", "http_client", "compression", "store", "bus", "journal", "auth", "stream", "catalog", "object", "jetstream", "takeover", "leafnode", "cluster", "monitor", "front/client", "front/http", "front/mqtt", "front/s3", "front/websocket", "config", "check", "backup", "command"],
+    "server": ["base", "cli", "proto", "io", "tls", "http_client", "compression", "store", "bus", "journal", "auth", "stream", "catalog", "object", "jetstream", "takeover", "leafnode", "cluster", "monitor", "front/client", "front/http", "redis", "front/mqtt", "front/redis", "front/s3", "front/websocket", "config", "check", "backup", "command"],
 }
 UPWARD = os.path.join(ROOT, "tools", "upward.txt")  # includes of a folder above, each with its reason; the list only shrinks
 PRIVATE = ("_private.h", "/stream_parts.h")  # only files of the same folder, and tests, include these

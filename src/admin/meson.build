@@ -5,7 +5,7 @@
 # repair/: `holdwater repair`.
 # restore/: `holdwater restore --stream`.
 # status/: `holdwater status`.
-redis_codec_sources = files('redis/redis_key.c', 'redis/redis_slots.c', 'redis/redis_url.c', 'redis/redis_value.c')
+redis_codec_sources = files('redis/redis_slots.c', 'redis/redis_url.c', 'redis/redis_value.c')
 redis_codec_lib = static_library('redis_codec', redis_codec_sources, dependencies: proto_dep)
 redis_codec_dep = declare_dependency(link_with: redis_codec_lib, dependencies: proto_dep)
 admin_sources = files(

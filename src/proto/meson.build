@@ -1,4 +1,5 @@
 # grants/: The rights of stored keys.
+# redis/: The Redis protocol: its commands, replies and keys.
 proto_sources = files(
   'archive.c',
   'archive_v1.c',
@@ -32,6 +33,9 @@ proto_sources = files(
   'nats_parser.c',
   'nkey.c',
   'proxy_header.c',
+  'redis/redis_command.c',
+  'redis/redis_key.c',
+  'redis/resp_write.c',
   'renaming.c',
   's2.c',
   'sealed_box.c',

@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "admin/redis/redis_key.h"
 #include "base/mem.h"
+#include "proto/redis/redis_key.h"
 
 enum {
     /* Two readings of one expiry differ by the time between TIME and PTTL. */

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "admin/redis/redis_key.h"
+#include "proto/redis/redis_key.h"
 
 void listing_reset(Listing *listing) {
     buf_done(&listing->after);

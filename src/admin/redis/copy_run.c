@@ -3,8 +3,8 @@
 #include <stdio.h>
 
 #include "admin/redis/copy_listing.h"
-#include "admin/redis/redis_key.h"
 #include "io/clock.h"
+#include "proto/redis/redis_key.h"
 #include "proto/url.h"
 
 enum {

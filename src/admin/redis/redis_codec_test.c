@@ -5,10 +5,10 @@
 
 #include <cmocka.h>
 
-#include "admin/redis/redis_key.h"
 #include "admin/redis/redis_slots.h"
 #include "admin/redis/redis_url.h"
 #include "admin/redis/redis_value.h"
+#include "proto/redis/redis_key.h"
 
 static void keys_are_encoded_as_documented(void **state) {
     static const char *const cases[][2] = {

@@ -5,9 +5,9 @@
 #include <string.h>
 #include <time.h>
 
-#include "admin/redis/redis_key.h"
 #include "base/assert.h"
 #include "io/clock.h"
+#include "proto/redis/redis_key.h"
 #include "proto/url.h"
 
 enum { CONNECT_S = 10, SILENCE_S = 30, READ_BYTES = 64 * 1024 };

@@ -2,9 +2,9 @@
 
 #include <stdckdint.h>
 
-#include "admin/redis/redis_key.h"
 #include "admin/redis/redis_value.h"
 #include "base/mem.h"
+#include "proto/redis/redis_key.h"
 
 typedef struct RedisType {
     const char *name, *measure, *read;

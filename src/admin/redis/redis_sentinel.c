@@ -1,7 +1,7 @@
 #include "admin/redis/redis_sentinel.h"
 
-#include "admin/redis/redis_key.h"
 #include "admin/redis/redis_status.h"
+#include "proto/redis/redis_key.h"
 
 static bool answers_with_login(Sentinels *sentinels, Slice user, Slice password) {
     Buf ignored = {0};

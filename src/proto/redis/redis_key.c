@@ -1,4 +1,4 @@
-#include "admin/redis/redis_key.h"
+#include "proto/redis/redis_key.h"
 
 #include <ctype.h>
 #include <string.h>

@@ -1,0 +1,96 @@
+/* RedisCall: what one connection has pipelined for one database, on its way to the leader of that
+ * bucket. It consists of units: commands, and MULTIs with their commands. Each unit is atomic, and
+ * takes effect once, even if the leader changes meanwhile.
+ *
+ * The owner adds units, sends the call, and adds nothing until it is answered. The leader may
+ * answer only the first units. The call keeps the others, and the owner sends it again.
+ *
+ * A missing bucket reads as empty, and the first write creates it. Rights are the owner's job. */
+#pragma once
+
+#include "object/bucket/stream_request.h"
+#include "proto/redis/redis_command.h"
+
+enum {
+    /* A call with so many commands or bytes is full. */
+    REDIS_CALL_COMMANDS_MAX = 1000,
+    REDIS_CALL_BYTES_MAX = 1024 * 1024,
+    /* One unit may have so many bytes, write so many, and reply with so many. It may write so many
+     * keys. Beyond that it gets an error, and writes nothing. The owner checks the first limit. */
+    REDIS_UNIT_BYTES_MAX = 32 * 1024 * 1024,
+    REDIS_UNIT_WRITES_MAX = 65536,
+};
+
+/* It says who calls which database. It is borrowed until the call is answered or cancelled. */
+typedef struct RedisAccess {
+    JetStream *js; /* of the caller's worker */
+    Account *account;
+    Slice bucket;
+    Slice author; /* as author_text gives it */
+    uint64_t value_bytes_max;
+    bool is_resp3;
+    bool may_flush; /* A script may call FLUSHDB. */
+} RedisAccess;
+
+/* Its bytes are borrowed for the callback. */
+typedef struct RedisAnswer {
+    /* No leader was found in time, or the outcome of a write is unknown. No reply would be true, so
+     * the owner closes its connection. The other fields are empty. */
+    bool is_lost;
+    Slice reason;  /* It says for the log why the call is lost. */
+    size_t units;  /* So many of the first units are answered, and at least one. */
+    Slice replies; /* Each of them has one reply, in the protocol of the access. */
+    /* The WATCH commands among them have seen these. The owner appends them to those that it has
+     * for this database, and gives all to redis_call_add_multi. */
+    Slice watched;
+} RedisAnswer;
+
+/* It is embedded in its owner. Zeroed but for done, it is empty and idle. */
+typedef struct RedisCall RedisCall;
+struct RedisCall {
+    /* It runs once for each send, and never within the send. It may add to, send or free the call.
+     * When JetStream shuts down, it does not run. */
+    void (*done)(RedisCall *call, const RedisAnswer *answer);
+    /* The rest is private. */
+    Buf units;
+    size_t command_count;
+    bool writes, has_created;
+    const RedisAccess *access;
+    ObjectAccess bucket;
+    ObjectCall sent;
+    StreamRequest creation;
+    Buf config;
+};
+
+/* The command is of REDIS_KIND_DATABASE or REDIS_KIND_PLAIN, and redis_command_check has passed
+ * it. This copies args. */
+void redis_call_add_command(RedisCall *call, const RedisCommand *command, RedisArgs args);
+
+/* It has the commands between MULTI and EXEC. Zeroed, it is empty; buf_done frees its bytes. */
+typedef struct RedisQueue {
+    Buf bytes;
+    size_t count;
+    bool writes;
+} RedisQueue;
+
+/* The command is as for redis_call_add_command, but no WATCH. */
+void redis_queue_add_command(RedisQueue *queue, const RedisCommand *command, RedisArgs args);
+/* This queues a reply that the connection has made itself, so that it has its place among the
+ * others. */
+void redis_queue_add_reply(RedisQueue *queue, Slice reply);
+/* The unit's reply is that of EXEC. This copies the queue and watched. */
+void redis_call_add_multi(RedisCall *call, const RedisQueue *queue, Slice watched);
+
+static inline bool redis_call_is_empty(const RedisCall *call) {
+    return call->units.len == 0;
+}
+
+static inline bool redis_call_is_full(const RedisCall *call) {
+    return call->command_count >= REDIS_CALL_COMMANDS_MAX ||
+           call->units.len >= REDIS_CALL_BYTES_MAX;
+}
+
+/* The call is idle and not empty. */
+void redis_call_send(RedisCall *call, const RedisAccess *access);
+/* This cancels the call and frees its units, so it is empty and idle. The leader may still act. */
+void redis_call_done(RedisCall *call);
