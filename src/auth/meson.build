@@ -15,6 +15,7 @@ auth_sources = files(
   'permissions.c',
   'responses.c',
   'secret.c',
+  'send_only.c',
   'template.c',
   'jwt_user.c',
   'trust.c',

@@ -7,7 +7,6 @@ s3_sources += files(
   's3_body.c',
   's3_form.c',
   's3_login.c',
-  'send_only.c',
   'signature.c',
   'signature_check.c',
   'signing.c',

@@ -1,4 +1,4 @@
-#include "front/s3/auth/send_only.h"
+#include "auth/send_only.h"
 
 #include "auth/jwt_user.h"
 #include "proto/bucket.h"

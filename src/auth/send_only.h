@@ -1,5 +1,6 @@
 /* Users that may subscribe to nothing. On the client port no reply reaches them, so they cannot
- * read, whatever they may publish. Through S3 they read only what an allow rule names. */
+ * read, whatever they may publish. Through S3 they read only what an allow rule names, and
+ * through Redis nothing. */
 #pragma once
 
 #include "auth/auth.h"
