@@ -191,6 +191,18 @@ static bool asks_for_login(const KeyCommand *command) {
     return false;
 }
 
+/* Releases up to 0.5 refuse the field, or ignore it. key is the answer, or NULL. */
+static bool check_databases(KeyCommand *command, const json_t *key) {
+    Side *side = &command->admin.side;
+
+    if (!json_object_get(command->request, "redis") ||
+        (key ? json_object_get(key, "redis") != NULL : side->code != CODE_INVALID_JSON))
+        return true;
+    side_fail(side, "--redis needs cluster level 13: upgrade all servers%s",
+              key ? ". The key was stored without it" : "");
+    return false;
+}
+
 static json_t *create_key(KeyCommand *command) {
     const char *given = flag_text(command->arguments, "account");
     const char *account = given ? given : command->admin.app_account;
@@ -199,6 +211,8 @@ static json_t *create_key(KeyCommand *command) {
         command, "CREATE",
         json_pack("{ssss}", "name", command->name, "account", account ? account : ""));
 
+    if (!check_databases(command, key))
+        return NULL;
     /* Release 0.3 refuses the fields, or ignores them if it is not strict. */
     if (asks_for_login(command) && (key ? !is_login(key) : side->code == CODE_INVALID_JSON)) {
         side_fail(side,
@@ -441,6 +455,8 @@ static json_t *update_key(KeyCommand *command) {
     if (is_never(command))
         json_object_set_new(command->request, "never_expires", json_true());
     json_auto_t *result = call_with_flags(command, "UPDATE", request_for(key));
+    if (!check_databases(command, result))
+        return NULL;
     /* Release 0.4 refuses the field, or ignores it if it is not strict. */
     if (is_never(command) &&
         (result ? json_object_get(result, "expires") != NULL : side->code == CODE_INVALID_JSON)) {

@@ -37,7 +37,8 @@ static const FlagGroup GRANTS = {
           {"bucket", "BUCKET:ACCESS", "An object bucket. a or ra writes to a versioned one by S3, but cannot delete versions"},
           {"stream", "STREAM:ACCESS", "A stream. With r the key uses only its own consumers, with rw all. Publishing needs --pub"},
           {"pub", "SUBJECT", "Publish, and send requests"},
-          {"sub", "SUBJECT", "Subscribe, and answer requests"}),
+          {"sub", "SUBJECT", "Subscribe, and answer requests"},
+          {"redis", "BUCKET", "A key-value bucket with rwo, as the key's own Redis database. The first is database 0, with its channels"}),
     "Each is repeatable. ACCESS is r, w, rw, or rwo to configure and delete it too."};
 
 static const FlagGroup LOGIN = {

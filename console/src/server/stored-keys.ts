@@ -8,7 +8,7 @@ import { api, hasCode } from "./api";
 const NEEDS_SYSTEM_ACCOUNT = 19300;
 
 /** As the flags of `holdwater key create`. */
-export const GRANT_KINDS = ["kv", "bucket", "stream", "pub", "sub"] as const;
+export const GRANT_KINDS = ["kv", "bucket", "stream", "pub", "sub", "redis"] as const;
 export type GrantKind = (typeof GRANT_KINDS)[number];
 export type Grants = Record<GrantKind, string[]>;
 

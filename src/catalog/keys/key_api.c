@@ -41,7 +41,7 @@ typedef struct KeyRequest {
     JSON_LIST_ROW(KeyRequest, buckets, bucket_count, "buckets", JSON_MAP),                         \
         GRANT_ROW(KEY_GRANT_KV, "kv"), GRANT_ROW(KEY_GRANT_STREAM, "stream"),                      \
         GRANT_ROW(KEY_GRANT_PUB, "pub"), GRANT_ROW(KEY_GRANT_SUB, "sub"),                          \
-        JSON_ROW(KeyRequest, ttl_ns, "ttl", JSON_DURATION)
+        GRANT_ROW(KEY_GRANT_REDIS, "redis"), JSON_ROW(KeyRequest, ttl_ns, "ttl", JSON_DURATION)
 
 static const JsonField create_rows[] = {
     JSON_ROW(KeyRequest, name, "name", JSON_STRING),
@@ -345,6 +345,14 @@ static bool set_expiry(int64_t now_ns, int64_t ttl_ns, int64_t *expires_ns, Buf 
     return why->len == 0;
 }
 
+/* False means that call is answered. */
+static bool check_level_of_grants(ApiCall *call, const KeyRequest *request) {
+    if (request->grant_counts[KEY_GRANT_REDIS])
+        return check_level(call, CAPACITY_LEVEL, "--redis needs");
+    return count_grants(request) == 0 ||
+           check_level(call, INTEGRITY_LEVEL, "--kv, --stream, --pub and --sub need");
+}
+
 static void propose_key(ApiCall *call, const KeyRequest *request) {
     char id[STORED_KEY_ID_LEN], secret[STORED_KEY_SECRET_LEN];
     Buf why = {0};
@@ -374,9 +382,7 @@ void key_api_on_create(ApiCall *call) {
     KeyRequest request = {0};
 
     if (!is_accepted(call) || !api_read_body(call, &create_schema, JSON_STRICT, &request) ||
-        (count_grants(&request) &&
-         !check_level(call, INTEGRITY_LEVEL, "--kv, --stream, --pub and --sub need")) ||
-        !may_decide(call))
+        !check_level_of_grants(call, &request) || !may_decide(call))
         return;
     const Catalog *catalog = call->js->catalog;
     const StoredKey *known =
@@ -429,7 +435,7 @@ void key_api_on_update(ApiCall *call) {
     const StoredKey *key = begin_change(call, &update_schema, &request);
     Buf why = {0};
 
-    if (!key)
+    if (!key || !check_level_of_grants(call, &request))
         return;
     StoredKey draft = *key;
     const bool keeps_grants = (request.ttl_ns || request.never_expires) &&

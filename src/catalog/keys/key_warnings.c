@@ -55,7 +55,7 @@ static void write_missing(const Catalog *catalog, const StoredKey *key, Buf *lin
         for (Slice rest = key->buckets, name, access; bucket_grants_cut(&rest, &name, &access);)
             write_if_missing(catalog, key, "bucket", name, &names);
     for (Slice rest = key->grants; key_grants_cut(&rest, &grant);)
-        if (grant.access)
+        if (grant.access && grant.kind != KEY_GRANT_REDIS) /* The first write creates that. */
             write_if_missing(catalog, key, key_grant_word(grant.kind), grant.name, &names);
     if (names.len)
         buf_printf(lines, "These do not exist yet in account %.*s, so check their spelling:%s\n",

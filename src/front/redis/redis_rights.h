@@ -26,7 +26,7 @@ typedef struct RedisRights {
 } RedisRights;
 
 /* It looks at each rule of the login's permissions, so keep the result. */
-RedisRights redis_rights_on(const Client *client, Slice bucket);
+RedisRights redis_rights_on(Client *client, Slice bucket);
 
 /* command_flags are those of a RedisCommand, or of several. */
 static inline bool redis_rights_allow(RedisRights rights, unsigned command_flags) {

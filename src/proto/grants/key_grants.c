@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/limits.h"
 #include "proto/bucket.h"
 #include "proto/grants/bucket_grants.h"
@@ -9,7 +10,7 @@
 #include "proto/subject.h"
 
 const char *key_grant_word(KeyGrantKind kind) {
-    static const char *const words[KEY_GRANT_KINDS] = {"kv", "stream", "pub", "sub"};
+    static const char *const words[KEY_GRANT_KINDS] = {"kv", "stream", "pub", "sub", "redis"};
     return words[kind];
 }
 
@@ -39,11 +40,26 @@ static const char *fault_of_subject(Slice subject) {
                : "covers inboxes or subjects of the server: begin with a name, as in orders.>";
 }
 
+static const char *fault_of_database(Slice bucket) {
+    bool is_valid = bucket.len > 0 && bucket.len + sizeof KV_STREAM_PREFIX - 1 <= LIMIT_NAME_BYTES;
+
+    for (size_t i = 0; is_valid && i < bucket.len; i++) {
+        const char c = ascii_lower(bucket.ptr[i]);
+        is_valid = (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-' || c == '_';
+    }
+    return is_valid ? NULL
+                    : "is not a bucket name: use letters, digits, \"-\" and \"_\", and no access";
+}
+
 /* Returns what is wrong, or NULL. */
 static const char *parse_grant(KeyGrantKind kind, Slice text, KeyGrant *grant) {
     *grant = (KeyGrant){.kind = kind, .text = text, .name = text};
     if (kind == KEY_GRANT_PUB || kind == KEY_GRANT_SUB)
         return fault_of_subject(text);
+    if (kind == KEY_GRANT_REDIS) {
+        grant->access = BUCKET_ACCESS_READ | BUCKET_ACCESS_WRITE | BUCKET_ACCESS_OWN;
+        return fault_of_database(text);
+    }
 
     const char *colon = text.len ? memrchr(text.ptr, ':', text.len) : NULL;
     const Slice name = grant->name =
@@ -58,13 +74,22 @@ static const char *parse_grant(KeyGrantKind kind, Slice text, KeyGrant *grant) {
                : "needs the access r, w, rw or rwo";
 }
 
+static bool names_kv_bucket(KeyGrantKind kind) {
+    return kind == KEY_GRANT_KV || kind == KEY_GRANT_REDIS;
+}
+
 bool key_grants_add(Buf *grants, KeyGrantKind kind, Slice text, Buf *out_why) {
     KeyGrant grant, other;
     const char *word = key_grant_word(kind), *fault = parse_grant(kind, text, &grant);
 
-    for (Slice rest = buf_slice(grants); !fault && key_grants_cut(&rest, &other);)
-        if (other.kind == kind && slice_equal(other.name, grant.name))
+    for (Slice rest = buf_slice(grants); !fault && key_grants_cut(&rest, &other);) {
+        if (!slice_equal(other.name, grant.name))
+            continue;
+        if (other.kind == kind)
             fault = "is named twice";
+        else if (names_kv_bucket(kind) && names_kv_bucket(other.kind))
+            fault = "is named by both --kv and --redis: --redis alone gives all rights on it";
+    }
     if (!fault && grants->len + strlen(word) + text.len + 2 > KEY_GRANTS_BYTES_MAX)
         fault = "does not fit: the grants of a key may take 4096 bytes";
     if (fault) {
@@ -85,4 +110,31 @@ bool key_grants_cut(Slice *grants, KeyGrant *out_grant) {
                 !parse_grant(kind, text, out_grant))
                 return true;
     return false;
+}
+
+size_t key_grants_count_databases(Slice grants) {
+    size_t count = 0;
+
+    for (KeyGrant grant; key_grants_cut(&grants, &grant);)
+        count += grant.kind == KEY_GRANT_REDIS;
+    return count;
+}
+
+Slice key_grants_database(Slice grants, size_t number) {
+    for (KeyGrant grant; key_grants_cut(&grants, &grant);)
+        if (grant.kind == KEY_GRANT_REDIS && number-- == 0)
+            return grant.name;
+    return (Slice){0};
+}
+
+Slice key_grants_channels(Slice grants, Arena *arena) {
+    const Slice bucket = key_grants_database(grants, 0);
+    Buf text = {0};
+
+    if (bucket.len == 0)
+        return bucket;
+    buf_printf(&text, "redis.%.*s.>", SLICE_ARG(bucket));
+    const Slice pattern = arena_copy(arena, buf_slice(&text));
+    buf_done(&text);
+    return pattern;
 }

@@ -25,11 +25,12 @@ const FIELDS: Record<GrantKind, [label: string, example: string]> = {
   stream: ["Streams", "ORDERS:rw"],
   pub: ["Publish to", "orders.>"],
   sub: ["Subscribe to", "events.>"],
+  redis: ["Redis databases", "cache jobs, which become 0 and 1"],
 };
 
 /** People separate with commas, and copy quotes from a shell. But a subject may hold both. */
 function wordsOf(text: string, kind: GrantKind): string[] {
-  const separator = kind === "kv" || kind === "bucket" ? /[\s,]+/ : /,?(?:\s+|$)/;
+  const separator = ["kv", "bucket", "redis"].includes(kind) ? /[\s,]+/ : /,?(?:\s+|$)/;
   return text
     .split(separator)
     .filter(Boolean)

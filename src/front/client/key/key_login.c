@@ -65,9 +65,12 @@ static bool has_valid_account(const Clients *clients, const StoredKey *key, size
     return verdict == AUTH_GRANTED && account && account_index(account) == index;
 }
 
-static bool gains_sub(const KeyRights *before, const StoredKey *key) {
+static bool gains_sub(const KeyRights *before, const StoredKey *key, Arena *turn) {
+    const Slice channels = key_grants_channels(key->grants, turn);
     KeyGrant grant;
 
+    if (channels.len && !permissions_may_subscribe(before->subjects, channels, (Slice){0}))
+        return true;
     for (Slice rest = key->grants; key_grants_cut(&rest, &grant);)
         if (grant.kind == KEY_GRANT_SUB &&
             !permissions_may_subscribe(before->subjects, grant.name, (Slice){0}))
@@ -89,7 +92,8 @@ static KeyLoginState follow_key(const Clients *clients, KeyLogin *login) {
     key_cache_note_use(js->keys, key);
     if (key == login->key)
         return LOGIN_CURRENT;
-    const KeyLoginState state = gains_sub(login->rights, key) ? LOGIN_GAINED_SUB : LOGIN_CHANGED;
+    const KeyLoginState state =
+        gains_sub(login->rights, key, clients->home->turn) ? LOGIN_GAINED_SUB : LOGIN_CHANGED;
     set_key(login, key, js);
     return state;
 }

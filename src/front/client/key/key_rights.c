@@ -146,8 +146,13 @@ static int by_stream(const void *a, const void *b) {
 }
 
 static void read_grants(Builder *builder, const StoredKey *key) {
+    const Slice channels = key_grants_channels(key->grants, builder->rights->arena);
     KeyGrant grant;
 
+    if (channels.len) {
+        vec_push(&builder->publish, channels);
+        vec_push(&builder->subscribe, channels);
+    }
     for (Slice rest = key->buckets, name, access; bucket_grants_cut(&rest, &name, &access);)
         add_stream(builder, LIT(OBJECT_STREAM_PREFIX), name, bucket_access_parse(access));
     for (Slice rest = key->grants; key_grants_cut(&rest, &grant);) {
@@ -156,7 +161,7 @@ static void read_grants(Builder *builder, const StoredKey *key) {
         else if (grant.kind == KEY_GRANT_SUB)
             vec_push(&builder->subscribe, grant.name);
         else
-            add_stream(builder, grant.kind == KEY_GRANT_KV ? LIT(KV_STREAM_PREFIX) : LIT(""),
+            add_stream(builder, grant.kind == KEY_GRANT_STREAM ? LIT("") : LIT(KV_STREAM_PREFIX),
                        grant.name, grant.access);
     }
     sort_array(builder->streams.at, builder->streams.len, by_stream);

@@ -29,7 +29,7 @@ typedef struct KeyRights {
     Slice stream_names;        /* for RESTRICT_TO_STREAMS */
     Map streams;               /* name -> StreamGrant; of buckets too */
     Permissions *all;          /* without its inboxes */
-    Permissions *subjects;     /* only those of --pub and --sub */
+    Permissions *subjects;     /* only those of --pub, --sub and the Redis channels */
     VEC(Slice) write_prefixes; /* of the rules in `all` for puts, such as "$KV.flags." */
 } KeyRights;
 
