@@ -2,3 +2,4 @@
 # leader runs them. commands/ has the commands.
 jetstream_sources += files(
 )
+subdir('commands')

@@ -3,6 +3,8 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "base/arith.h"
+
 enum { NO_BYTE = -1 };
 
 static bool is_plain(int byte) {
@@ -114,14 +116,18 @@ static bool element_matches(Slice pattern, size_t *at, char byte) {
     return first == '?' || first == byte;
 }
 
-bool redis_key_matches(Slice pattern, Slice key) {
-    size_t at = 0, behind_star = 0, star_end = 0;
+bool redis_key_matches_within(Slice pattern, Slice key, size_t *steps) {
+    size_t at = 0, behind_star = 0, star_end = 0, i = 0;
 
-    for (size_t i = 0; i < key.len;) {
-        if (at < pattern.len && pattern.ptr[at] == '*') {
+    while (i < key.len && *steps) {
+        const size_t from = at;
+        const bool is_star = at < pattern.len && pattern.ptr[at] == '*';
+        const bool fits = !is_star && at < pattern.len && element_matches(pattern, &at, key.ptr[i]);
+        *steps = minus_or_zero(*steps, most(at - from, 1));
+        if (is_star) {
             behind_star = ++at;
             star_end = i;
-        } else if (at < pattern.len && element_matches(pattern, &at, key.ptr[i])) {
+        } else if (fits) {
             i++;
         } else if (behind_star) { /* the last star takes one more byte */
             at = behind_star;
@@ -130,9 +136,14 @@ bool redis_key_matches(Slice pattern, Slice key) {
             return false;
         }
     }
-    while (at < pattern.len && pattern.ptr[at] == '*')
-        at++;
-    return at == pattern.len;
+    for (; at < pattern.len && pattern.ptr[at] == '*' && *steps; at++)
+        --*steps;
+    return i == key.len && at == pattern.len;
+}
+
+bool redis_key_matches(Slice pattern, Slice key) {
+    size_t steps = SIZE_MAX;
+    return redis_key_matches_within(pattern, key, &steps);
 }
 
 Slice redis_pattern_prefix(Slice pattern) {

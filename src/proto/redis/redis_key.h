@@ -14,6 +14,9 @@ bool redis_key_decode(Buf *out, Slice kv_key);
 
 /* With the patterns of SCAN's MATCH. */
 bool redis_key_matches(Slice pattern, Slice key);
+/* This takes a step from *steps for each byte of the pattern that it reads. If none is left at the
+ * end, the result means nothing. */
+bool redis_key_matches_within(Slice pattern, Slice key, size_t *steps);
 /* What all keys that match begin with. */
 Slice redis_pattern_prefix(Slice pattern);
 

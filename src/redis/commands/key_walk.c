@@ -1,0 +1,130 @@
+#include "redis/commands/key_walk.h"
+
+#include <stdlib.h>
+
+#include "proto/redis/redis_key.h"
+#include "stream/index/subject_order.h"
+#include "stream/write/stream_keys.h"
+
+enum {
+    BATCH_BYTES = 32 * 1024, /* A batch ends with the subject that passes this. */
+    BYTES_PER_MICROSECOND = 128,
+    /* No more of a pattern narrows the walk. */
+    LITERAL_BYTES_MAX = 1024,
+    TURN_MICROSECONDS = 1000 * 1000,
+};
+
+/* The encoding of a '=' and of an empty piece depends on what follows, so they are left out of the
+ * literal's last piece. */
+static void encode_prefix(Buf *out, Slice literal) {
+    size_t piece = literal.len;
+
+    while (piece && literal.ptr[piece - 1] != ':')
+        piece--;
+    const size_t certain = slice_find(slice_from_at(literal, piece), '=');
+    redis_key_encode(out, slice_first(literal, piece + certain));
+    if (!certain)
+        out->len--;
+}
+
+static int compare_subjects(const void *a, const void *b) {
+    return subject_order_compare(*(const Slice *)a, *(const Slice *)b);
+}
+
+static void collect_written(KeyWalk *walk) {
+    const size_t count = unit_written_count(walk->unit);
+
+    for (size_t i = 0; i < count; i++) {
+        const Slice subject = unit_written_subject(walk->unit, i);
+        if (slice_starts_with(subject, buf_slice(&walk->prefix)) &&
+            subject_order_compare(subject, buf_slice(&walk->subject)) > 0)
+            vec_push(&walk->written, subject);
+    }
+    if (walk->written.len)
+        qsort(walk->written.at, walk->written.len, sizeof(Slice), compare_subjects);
+    unit_count_work(walk->unit, count);
+}
+
+void key_walk_init(KeyWalk *walk, Unit *unit, Slice pattern, Slice after) {
+    *walk = (KeyWalk){.unit = unit, .pattern = pattern_of(pattern)};
+    walk->is_last_batch = !unit_stream(unit);
+    buf_append(&walk->subject, after);
+    buf_append(&walk->prefix, unit_subject_prefix(unit));
+    encode_prefix(&walk->prefix, redis_pattern_prefix(slice_first(pattern, LITERAL_BYTES_MAX)));
+    collect_written(walk);
+}
+
+void key_walk_done(KeyWalk *walk) {
+    buf_done(&walk->subject);
+    buf_done(&walk->key);
+    buf_done(&walk->prefix);
+    buf_done(&walk->batch);
+    vec_done(&walk->written);
+}
+
+static bool wait_for_order(Unit *unit) {
+    Wait wait = {0};
+
+    while (!unit_has_failed(unit) && !stream_keys_are_ordered(unit_stream(unit), &wait)) {
+        wait_cancel(&wait);
+        unit_count_work(unit, TURN_MICROSECONDS);
+    }
+    return !unit_has_failed(unit);
+}
+
+/* This leaves the batch empty if the stream has dropped its order meanwhile. */
+static void look_up_batch(void *cookie) {
+    KeyWalk *walk = cookie;
+    const SubjectIndex *subjects = &unit_stream(walk->unit)->subjects;
+    const Slice prefix = buf_slice(&walk->prefix), after = buf_slice(&walk->subject);
+    const bool has_begun = subject_order_compare(after, prefix) >= 0;
+
+    buf_clear(&walk->batch);
+    walk->batch_len = walk->batch_at = 0;
+    if (!subjects->order || !subject_order_is_built(subjects->order))
+        return;
+    OrderCursor cursor = subject_order_seek(subjects->order, has_begun ? after : prefix, has_begun);
+    while (walk->batch_len < KEY_WALK_BATCH_MAX && walk->batch.len < BATCH_BYTES) {
+        const SubjectId id = subject_order_next(subjects->order, &cursor);
+        const Slice subject = id ? subject_entry_text(subject_index_entry(subjects, id)) : LIT("");
+        walk->is_last_batch = !slice_starts_with(subject, prefix);
+        if (walk->is_last_batch)
+            return;
+        buf_append(&walk->batch, subject);
+        walk->batch_ends[walk->batch_len++] = walk->batch.len;
+    }
+}
+
+bool key_walk_has_more(KeyWalk *walk) {
+    while (walk->batch_at == walk->batch_len && !walk->is_last_batch)
+        if (!wait_for_order(walk->unit) || !unit_look_up(walk->unit, look_up_batch, walk))
+            return false;
+    return !unit_has_failed(walk->unit) &&
+           (walk->batch_at < walk->batch_len || walk->written_at < walk->written.len);
+}
+
+static Slice take_subject(KeyWalk *walk) {
+    if (walk->batch_at == walk->batch_len)
+        return walk->written.at[walk->written_at++];
+    const size_t at = walk->batch_at, begin = at ? walk->batch_ends[at - 1] : 0;
+    const Slice stored = slice_from(walk->batch.ptr + begin, walk->batch_ends[at] - begin);
+    const int order = walk->written_at < walk->written.len
+                          ? subject_order_compare(stored, walk->written.at[walk->written_at])
+                          : -1;
+
+    walk->batch_at += order <= 0;
+    return order < 0 ? stored : walk->written.at[walk->written_at++];
+}
+
+bool key_walk_visit(KeyWalk *walk) {
+    Unit *unit = walk->unit;
+
+    buf_clear(&walk->subject);
+    buf_append(&walk->subject, take_subject(walk));
+    const Slice subject = buf_slice(&walk->subject);
+    unit_count_work(unit, 1 + subject.len / BYTES_PER_MICROSECOND);
+    buf_clear(&walk->key);
+    return redis_key_decode(&walk->key, slice_from_at(subject, unit_subject_prefix(unit).len)) &&
+           pattern_matches(unit, &walk->pattern, buf_slice(&walk->key)) &&
+           unit_has_subject(unit, subject);
+}
