@@ -120,12 +120,14 @@ accounts { A { jetstream: on, users: [{ user: app, password: x }] }, $SYS { user
     await user.fill("Streams", "ORDERS:rw");
     await user.fill("Publish to", "'orders.>', a,b");
     await user.fill("Subscribe to", "events.>");
+    await user.fill("Redis databases", "jobs, cache");
     await user.fill("Expires after", "90d");
     await user.confirm("Create");
     await user.sees("check their spelling: --bucket photos --kv flgas");
     const kept = ["--bucket photos:rw", "--stream ORDERS:rw"];
     const published = ["--pub orders.>", "--pub a,b"];
-    await seesGrants(["--kv flags:r", "--kv flgas:rw", ...kept, ...published, "--sub events.>"]);
+    const last = ["--sub events.>", "--redis jobs", "--redis cache"];
+    await seesGrants(["--kv flags:r", "--kv flgas:rw", ...kept, ...published, ...last]);
     const first = await shownLogin();
     assert.equal(await order(first), 1);
 
@@ -143,7 +145,7 @@ accounts { A { jetstream: on, users: [{ user: app, password: x }] }, $SYS { user
     await user.fill("Expires after", "never");
     await user.confirm("Save");
     await user.sees("cannot publish to stream ORDERS");
-    await seesGrants(["--kv flags:rw", ...kept, "--sub events.>"]);
+    await seesGrants(["--kv flags:rw", ...kept, ...last]);
     await user.seesColumn("Keys", ["never"], 4);
     await assert.rejects(order(second), /Permissions Violation for Publish to "orders.new"/);
     assert.deepEqual(await shownLogin(), second);

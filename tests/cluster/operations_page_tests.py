@@ -139,6 +139,8 @@ def the_page_on_access_runs_as_printed(context):
         refusal = "key shop lacks --kv flags:rw"
         assert refusal in put_with("shop.env", codes=(1,)) and refusal in section("operations/access", "Grants")
         runbook.shell(*commands("operations/access", "Grants"))
+        runbook.shell(*commands("operations/access", "Redis databases"))
+        assert " --redis blog-cache --redis blog-jobs\n" in runbook.shell("holdwater key list")
         rotate, revoke = commands("operations/access", "Rotate or revoke an access key")
         runbook.shell(rotate)
         for file in "shop.env", "shop-new.env":
