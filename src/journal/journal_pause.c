@@ -1,16 +1,25 @@
-/* Groups whose entries wait before they are appended: behind a hold, a reserved slot or a lock. */
+/* Groups whose entries wait before they are appended: behind a pause, a reserved slot or a lock. */
 #include <string.h>
 
 #include "base/mem.h"
 #include "journal/journal_private.h"
 #include "journal/lock_wait.h"
+#include "journal/queued_pause.h"
 
-typedef enum HeldKind { HELD_ENTRY, HELD_NOTE, HELD_RESERVED, HELD_HOLD, HELD_LOCK } HeldKind;
+typedef enum HeldKind {
+    HELD_ENTRY,
+    HELD_NOTE,
+    HELD_RESERVED,
+    HELD_HOLD,
+    HELD_QUEUED,
+    HELD_LOCK
+} HeldKind;
 
 typedef struct HeldEntry {
     Link link; /* in GroupPause.waiting */
     HeldKind kind;
     Task *at_front;         /* HELD_RESERVED */
+    QueuedPause *undrained; /* HELD_QUEUED; NULL: its owner was told */
     uint64_t key, since_ns; /* HELD_LOCK */
     Record record;
     ProposalContext context;
@@ -109,7 +118,7 @@ static void go_on_without(Journal *journal, JournalGroup *group, HeldEntry *obst
     take_out(group, obstacle);
     mem_free(obstacle);
     const HeldEntry *next = go_on(journal, group);
-    if (next && next->kind == HELD_HOLD)
+    if (next && (next->kind == HELD_HOLD || next->kind == HELD_QUEUED))
         journal_check_pauses(journal);
 }
 
@@ -156,7 +165,9 @@ static GroupPause *next_drained(Journal *journal) {
     LIST_FOR_EACH(link, &journal->pauses) {
         GroupPause *pause = CONTAINER_OF(link, GroupPause, link);
         const JournalGroup *group = pause->group;
-        if (pause->drained && first_of(group) == pause->hold && group->in_flight == group->held)
+        const HeldEntry *first = first_of(group);
+        if (first && group->in_flight == group->held &&
+            (first->undrained || (pause->drained && first == pause->hold)))
             return pause;
     }
     return NULL;
@@ -165,10 +176,23 @@ static GroupPause *next_drained(Journal *journal) {
 /* From the start each time: a callback may change the list. */
 void journal_check_pauses(Journal *journal) {
     for (GroupPause *pause; (pause = next_drained(journal));) {
+        HeldEntry *first = first_of(pause->group);
+        QueuedPause *queued = first->undrained;
+        if (queued) {
+            first->undrained = NULL;
+            queued->drained(queued);
+            continue;
+        }
         void (*drained)(JournalGroup *group, void *cookie) = pause->drained;
         pause->drained = NULL;
         drained(pause->group, pause->cookie);
     }
+}
+
+static void go_on_after_pause(Journal *journal, JournalGroup *group, HeldEntry *pause) {
+    go_on_without(journal, group, pause);
+    if (journal_is_reserved_first(group))
+        worker_run_next_turn(journal->home, first_of(group)->at_front);
 }
 
 void journal_resume(Journal *journal, JournalGroup *group) {
@@ -177,9 +201,24 @@ void journal_resume(Journal *journal, JournalGroup *group) {
     HeldEntry *hold = group->pause->hold;
     group->pause->hold = NULL;
     group->pause->drained = NULL;
-    go_on_without(journal, group, hold);
-    if (journal_is_reserved_first(group))
-        worker_run_next_turn(journal->home, first_of(group)->at_front);
+    go_on_after_pause(journal, group, hold);
+}
+
+void journal_queue_pause(Journal *journal, JournalGroup *group, QueuedPause *pause) {
+    ASSERT_HOME(journal);
+    ASSERT(!pause->held);
+    pause->held = push(journal, group, HELD_QUEUED, 0);
+    pause->held->undrained = pause;
+    journal_check_pauses(journal);
+}
+
+void journal_end_pause(Journal *journal, JournalGroup *group, QueuedPause *pause) {
+    HeldEntry *held = pause->held;
+
+    ASSERT_HOME(journal);
+    pause->held = NULL;
+    if (held)
+        go_on_after_pause(journal, group, held);
 }
 
 /* --- reserved slots --- */

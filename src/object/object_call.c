@@ -9,7 +9,6 @@
 #include "object/object_fence.h"
 #include "object/object_memory.h"
 #include "object/object_service.h"
-#include "proto/bucket.h"
 
 #define LEADER_WAIT_NS ((uint64_t)4 * NS_PER_S)
 #define PAUSE_NS       ((uint64_t)20 * NS_PER_MS)
@@ -92,6 +91,10 @@ const WriteHistory *object_call_history(const ApiCall *call) {
     return &((const OpenCall *)call->cookie)->history;
 }
 
+const ObjectMessage *object_call_request(const ApiCall *call) {
+    return &((const OpenCall *)call->cookie)->request.message;
+}
+
 WriteId object_write_id(Slice text) {
     WriteId id = {0};
     Digests digests;
@@ -107,32 +110,33 @@ WriteId object_write_id(Slice text) {
 /* ---- whether calls can be made ---- */
 
 /* Else the level may be on its way: the cluster is new, or this server has just started. */
-static bool is_level_held_back(const JetStream *js) {
+static bool is_level_held_back(const JetStream *js, unsigned wanted) {
     uint64_t number;
     void *value;
 
-    if (jetstream_allowed_level(js->options) < OBJECTS_LEVEL)
+    if (jetstream_allowed_level(js->options) < wanted)
         return true;
     for (size_t at = 0; !js->is_starting && map64_next(&js->servers, &at, &number, &value);) {
         const uint64_t level = atomic_count_get(&((const RemoteServer *)value)->level);
-        if (level && level < OBJECTS_LEVEL)
+        if (level && level < wanted)
             return true;
     }
     return false;
 }
 
-static ObjectResult check_service(const JetStream *js, size_t account) {
+static ObjectResult check_service(const JetStream *js, size_t account, const BucketKind *kind) {
     Buf text = {0};
 
     if (!js->options->account_is_enabled[account])
         return (ObjectResult){OBJECT_UNSUPPORTED, LIT("JetStream is not enabled for the account")};
-    if (jetstream_has_level(js, OBJECTS_LEVEL))
+    if (jetstream_has_level(js, kind->level))
         return (ObjectResult){0};
-    buf_append_lit(&text, "S3 needs ");
-    jetstream_write_missing_level(js, OBJECTS_LEVEL, &text);
+    buf_printf(&text, "%.*s needs ", SLICE_ARG(kind->protocol));
+    jetstream_write_missing_level(js, kind->level, &text);
     const Slice reason = arena_copy(js->home->turn, buf_slice(&text));
     buf_done(&text);
-    return (ObjectResult){is_level_held_back(js) ? OBJECT_UNSUPPORTED : OBJECT_NOT_DONE, reason};
+    return (ObjectResult){
+        is_level_held_back(js, kind->level) ? OBJECT_UNSUPPORTED : OBJECT_NOT_DONE, reason};
 }
 
 /* ---- the end of an attempt ---- */
@@ -262,7 +266,7 @@ void open_call_on_end(ApiCall *call) {
 /* ---- its beginning ---- */
 
 static void begin_attempt(JetStream *js, OpenCall *open) {
-    ObjectResult refusal = check_service(js, open->account);
+    ObjectResult refusal = check_service(js, open->account, verb_bucket_kind(open->verb));
     const bool is_first = !open->was_tried;
 
     kept_message_done(&open->attempt.answer);
@@ -319,7 +323,7 @@ void object_call_send(ObjectCall *call, const ObjectAccess *access, const Object
     if (!js->objects)
         return;
     const Slice stream = access->bucket.len || verb->kind != VERB_CATALOG
-                             ? bucket_object_stream(js->home->turn, access->bucket)
+                             ? verb_bucket_kind(verb)->stream_name(js->home->turn, access->bucket)
                              : (Slice){0};
     OpenCall *open = open_call_new(js, access->account, verb, stream, request);
     open->waiter = call;

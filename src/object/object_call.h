@@ -43,18 +43,31 @@ typedef enum VerbKind {
                            call->stream is empty if the bucket is */
 } VerbKind;
 
+/* It says what the verbs of one protocol need of a bucket. */
+typedef struct BucketKind {
+    Slice protocol; /* for messages */
+    unsigned level; /* that the cluster must have */
+    Slice (*stream_name)(Arena *arena, Slice bucket);
+    /* A result other than OBJECT_OK answers the call in place of its verb. */
+    ObjectResult (*check)(Stream *stream, bool must_be_writable);
+} BucketKind;
+
+extern const BucketKind OBJECT_BUCKETS;
+
 typedef struct ObjectVerb {
     Slice name; /* on the wire */
     VerbKind kind;
     /* On the stream's home. Takes call, and ends it with one object_answer, now or later. request
      * lives as long as call, and all its chunks have owners. */
     void (*run)(ApiCall *call, Stream *stream, const ObjectMessage *request);
-    bool runs_cut_off; /* of VERB_READS: a read replica that reaches no voter runs it */
+    bool runs_cut_off;         /* of VERB_READS: a read replica that reaches no voter runs it */
+    const BucketKind *buckets; /* NULL stands for OBJECT_BUCKETS. */
 } ObjectVerb;
 
 /* Each ends with NULL. */
 extern const ObjectVerb *const OBJECT_READ_VERBS[],
-    *const OBJECT_WRITE_VERBS[], *const OBJECT_UPLOAD_VERBS[], *const OBJECT_BUCKET_VERBS[];
+    *const OBJECT_WRITE_VERBS[], *const OBJECT_UPLOAD_VERBS[], *const OBJECT_BUCKET_VERBS[],
+                                                                   *const REDIS_VERBS[];
 
 /* answer may be NULL, and is borrowed. Takes call. If a verb that may write has stored nothing, a
  * majority confirms the lead first, so no answer comes from an outdated state. */
@@ -74,8 +87,17 @@ typedef struct WriteHistory {
 
 /* For a verb. Borrowed from call. */
 const WriteHistory *object_call_history(const ApiCall *call);
+const ObjectMessage *object_call_request(const ApiCall *call);
 /* The first half of the SHA-256 of text. */
 WriteId object_write_id(Slice text);
+
+/* These are for a verb that proposes one entry for many calls, and so does without object_store.h.
+ * It proposes nothing for a call whose fence has expired, and passes that one to object_expire. */
+bool object_call_has_expired(const ApiCall *call, const Stream *stream);
+void object_expire(ApiCall *call, const Stream *stream);
+void object_call_begin_entry(ApiCall *call, Stream *stream);
+/* may_count says that the entry is applied, or may still be. */
+void object_call_end_entry(ApiCall *call, bool may_count);
 
 /* Embedded in its owner. Zeroed, it is idle. */
 typedef struct ObjectCall ObjectCall;

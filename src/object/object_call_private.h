@@ -78,6 +78,10 @@ typedef struct ObjectCalls {
     Timer watch_timer;
 } ObjectCalls;
 
+static inline const BucketKind *verb_bucket_kind(const ObjectVerb *verb) {
+    return verb->buckets ? verb->buckets : &OBJECT_BUCKETS;
+}
+
 static inline bool verb_needs_fence(const ObjectVerb *verb) {
     return verb->kind == VERB_REPEATABLE || verb->kind == VERB_COMMITS;
 }
@@ -111,8 +115,6 @@ void open_call_note(OpenCall *open, AttemptEnd end, ObjectResult result,
 ApiCall *object_dispatch_make(JetStream *js, OpenCall *open);
 /* Takes call. */
 void object_dispatch_to_replica(ApiCall *call);
-/* Takes call, whose fence has expired. */
-void object_dispatch_expire(ApiCall *call, const Stream *stream);
 /* NULL: unknown. */
 const ObjectVerb *object_verb_by_name(Slice name);
 /* The stream has led ever since the verb began. */

@@ -43,7 +43,8 @@ ApiCall *object_dispatch_make(JetStream *js, OpenCall *open) {
 
 const ObjectVerb *object_verb_by_name(Slice name) {
     const ObjectVerb *const *const tables[] = {OBJECT_READ_VERBS, OBJECT_WRITE_VERBS,
-                                               OBJECT_UPLOAD_VERBS, OBJECT_BUCKET_VERBS};
+                                               OBJECT_UPLOAD_VERBS, OBJECT_BUCKET_VERBS,
+                                               REDIS_VERBS};
 
     for (size_t i = 0; i < sizeof tables / sizeof tables[0]; i++)
         for (const ObjectVerb *const *verb = tables[i]; *verb; verb++)
@@ -63,7 +64,7 @@ void object_abandon(ApiCall *call) {
     end_attempt(call, ATTEMPT_INTERRUPTED, (ObjectResult){0});
 }
 
-void object_dispatch_expire(ApiCall *call, const Stream *stream) {
+void object_expire(ApiCall *call, const Stream *stream) {
     Attempt *attempt = &((OpenCall *)call->cookie)->attempt;
 
     attempt->led_ns = stream->led_ns;
@@ -110,16 +111,10 @@ void object_answer(ApiCall *call, ObjectResult result, const ObjectMessage *answ
 
 /* ---- the verb ---- */
 
-static ObjectResult check_bucket(Stream *stream, const ObjectVerb *verb) {
-    if (stream->config->has_subject_transform)
-        return (ObjectResult){OBJECT_UNSUPPORTED, LIT("the bucket's stream transforms subjects")};
-    return verb_needs_writable_bucket(verb) ? object_store_check_writable(stream)
-                                            : (ObjectResult){0};
-}
-
 static void run_verb(ApiCall *call, Stream *stream) {
     OpenCall *open = call->cookie;
-    const ObjectResult refusal = check_bucket(stream, open->verb);
+    const ObjectResult refusal =
+        verb_bucket_kind(open->verb)->check(stream, verb_needs_writable_bucket(open->verb));
 
     if (refusal.status) {
         end_attempt(call, ATTEMPT_ANSWERED, refusal);
@@ -222,10 +217,11 @@ static void run_at_leader(ApiCall *call) {
         on_error(call, api_error(JSStreamNotFoundErr));
     } else if (open->verb->runs_cut_off && stream_is_cut_off_read_replica(stream)) {
         run_verb(call, stream);
-    } else if (!stream_is_served(stream) || !jetstream_has_level(call->js, OBJECTS_LEVEL)) {
+    } else if (!stream_is_served(stream) ||
+               !jetstream_has_level(call->js, verb_bucket_kind(open->verb)->level)) {
         on_error(call, api_error(JSClusterNotAvailErr));
     } else if (fence_has_expired(open, stream)) {
-        object_dispatch_expire(call, stream);
+        object_expire(call, stream);
     } else if ((open->verb->kind == VERB_READS || verb_needs_fence(open->verb)) &&
                fence_delays(call, stream)) {
         return;

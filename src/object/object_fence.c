@@ -108,6 +108,21 @@ void fence_note_entry(OpenCall *open, Stream *stream) {
     note_deadline(entries, open);
 }
 
+bool object_call_has_expired(const ApiCall *call, const Stream *stream) {
+    return fence_has_expired(call->cookie, stream);
+}
+
+void object_call_begin_entry(ApiCall *call, Stream *stream) {
+    fence_note_entry(call->cookie, stream);
+}
+
+void object_call_end_entry(ApiCall *call, bool may_count) {
+    OpenCall *open = call->cookie;
+
+    list_remove(&open->link);
+    open->attempt.has_proposed |= may_count;
+}
+
 static bool has_overdue_entry(const Stream *stream) {
     FencedEntries *entries = object_state_find(stream, &OPS);
     const uint64_t now_ns = clock_mono_ns();

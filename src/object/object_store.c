@@ -33,7 +33,7 @@ static void abandon(ObjectStep *step, ApiCall *call, Stream *stream) {
     step->then(step, NULL, stream,
                (ObjectResult){.status = has_proposed ? OBJECT_OUTCOME_UNKNOWN : OBJECT_NOT_DONE});
     if (attempt_still_leads(attempt_of(call), stream) && fence_has_expired(call->cookie, stream))
-        object_dispatch_expire(call, stream);
+        object_expire(call, stream);
     else
         object_abandon(call);
 }
@@ -177,12 +177,21 @@ ObjectResult object_store_check_writable(Stream *stream) {
     return (ObjectResult){0};
 }
 
+static ObjectResult check_bucket(Stream *stream, bool must_be_writable) {
+    if (stream->config->has_subject_transform)
+        return (ObjectResult){OBJECT_UNSUPPORTED, LIT("the bucket's stream transforms subjects")};
+    return must_be_writable ? object_store_check_writable(stream) : (ObjectResult){0};
+}
+
+const BucketKind OBJECT_BUCKETS = {LIT("S3"), OBJECTS_LEVEL, bucket_object_stream, check_bucket};
+
 /* ---- entries ---- */
 
 /* False: the step has ended. */
 static bool begin_entry(ObjectStep *step, ApiCall *call, Stream *stream) {
     Attempt *attempt = attempt_of(call);
-    ObjectResult refusal = object_store_check_writable(stream);
+    const OpenCall *open = call->cookie;
+    ObjectResult refusal = verb_bucket_kind(open->verb)->check(stream, true);
 
     ASSERT_HOME(&stream->group);
     /* The verb may have proposed plain publishes before this step. */
@@ -333,9 +342,7 @@ void object_store_on_applied(ApiCall *call, Stream *stream, const Record *record
 void object_store_on_refused(ApiCall *call, Stream *stream, const Record *record, Status why) {
     Attempt *attempt = attempt_of(call);
     const bool has_left = why == ERR_LEAD_LOST || why == ERR_CLOSED;
-    /* Other replicas, or the next start, may still find it. */
-    const bool may_count =
-        record->index && (stream->is_replicated || has_left || why == ERR_UNSURE);
+    const bool may_count = stream_refusal_may_count(stream, record, why);
     ObjectResult result = object_result_of(api_error_of_status(api_arena(call), why));
 
     attempt->has_proposed |= may_count;

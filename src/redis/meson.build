@@ -1,5 +1,18 @@
 # Key-value buckets as Redis databases: the calls of the port, and the rounds in which a bucket's
 # leader runs them. commands/ has the commands.
 jetstream_sources += files(
+  'database.c',
+  'key_message.c',
+  'prefetch.c',
+  'redis_call.c',
+  'refresh.c',
+  'request.c',
+  'round.c',
+  'round_run.c',
+  'unit.c',
+  'unit_limits.c',
+  'unit_run.c',
+  'watch.c',
+  'writes.c',
 )
 subdir('commands')

@@ -26,10 +26,14 @@ typedef struct RedisAccess {
     JetStream *js; /* of the caller's worker */
     Account *account;
     Slice bucket;
+    /* The configuration declares the bucket so, which counts if the first write has to create it.
+     * It may be NULL. */
+    const struct DeclaredBucket *declared;
     Slice author; /* as author_text gives it */
     uint64_t value_bytes_max;
     bool is_resp3;
-    bool may_flush; /* A script may call FLUSHDB. */
+    bool may_flush;  /* A script may call FLUSHDB. */
+    bool may_create; /* Without it, a write to a missing bucket gets NOPERM. */
 } RedisAccess;
 
 /* Its bytes are borrowed for the callback. */

@@ -33,6 +33,7 @@ enum {
     REDIS_FLUSHES = 1 << 2, /* It needs rwo. */
     REDIS_NOT_IN_SCRIPT = 1 << 3,
     REDIS_BEFORE_LOGIN = 1 << 4,
+    REDIS_REPLACES = 1 << 5, /* As a rule it does not read the values of its keys. */
 };
 
 typedef struct RedisCommand {

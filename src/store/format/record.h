@@ -67,6 +67,7 @@ typedef enum RecordType {
     RECORD_TXN_PART = 24,    /* the stream's part of a transaction over several streams */
     RECORD_TXN_OUTCOME = 25, /* the end of such a part, or another stream's question about it */
     RECORD_TXN_PRIVATE = 26, /* as RECORD_TXN, also on subjects that the stream does not take */
+    RECORD_ROUND = 27,       /* group: stream. Redis commands (stream/write/batch/round_entry.h) */
     /* In the catalog, the streams of the subject's account go to the payload's. */
     RECORD_TRANSFER = 28,
     /* Replicated groups have these (store/format/replica_record.h). */
@@ -97,7 +98,7 @@ bool record_type_is_known(uint8_t type);
 /* Its payload is a batch of new messages. */
 static inline bool record_type_is_batch(RecordType type) {
     return type == RECORD_BATCH || type == RECORD_TXN || type == RECORD_TXN_PART ||
-           type == RECORD_TXN_PRIVATE;
+           type == RECORD_TXN_PRIVATE || type == RECORD_ROUND;
 }
 
 /* Other streams act on such an entry, so it is synced even with sync_interval. */

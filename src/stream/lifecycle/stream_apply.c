@@ -12,6 +12,7 @@
 #include "stream/lifecycle/stream_group_ops.h"
 #include "stream/lifecycle/stream_offline.h"
 #include "stream/source/source.h"
+#include "stream/write/batch/round_entry.h"
 #include "stream/write/batch/stream_batch.h"
 #include "stream/write/batch/stream_fast.h"
 #include "stream/write/batch/txn_state.h"
@@ -237,6 +238,9 @@ static bool apply_by_type(Stream *stream, const Entry *entry) {
     case RECORD_TXN_OUTCOME:
     case RECORD_TXN_PRIVATE:
         return apply_batch(stream, entry);
+    case RECORD_ROUND:
+        round_entry_apply(stream, entry);
+        break;
     case RECORD_MOVED:
     case RECORD_FRAME:
     case RECORD_SHARED:
@@ -477,6 +481,8 @@ static void refuse_other(Stream *stream, const Record *record, const ProposalCon
         stream_repair_apply(stream, record, 0);
     else if (context->kind == PROPOSED_JUMP)
         stream_jump_refused(stream);
+    else if (context->kind == PROPOSED_ROUND)
+        round_entry_refused(stream, record, context->pointer, why);
 }
 
 static void on_refused(JournalGroup *group, const Record *record, const ProposalContext *context,

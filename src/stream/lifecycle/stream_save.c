@@ -59,6 +59,7 @@ static const Section sections[] = {
     {30, stream_txn_save, stream_txn_load},
     {31, txn_state_save, txn_state_load},
     {28, write_receipts_save, write_receipts_load},
+    {29, write_receipts_save_replies, write_receipts_load_replies},
     {4, schedules_save, schedules_load},
     {5, schedules_save_recurring, schedules_load_recurring},
     /* These sections belong to this store alone, so a snapshot leaves them out. */

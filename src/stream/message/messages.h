@@ -19,6 +19,7 @@ enum {
     PROPOSED_REPAIR,
     PROPOSED_TXN, /* pointer: ApiCall */
     PROPOSED_JUMP,
+    PROPOSED_ROUND, /* pointer: RoundProposal */
 };
 
 /* Told of messages that go; embedded, in Stream.watches. */

@@ -89,6 +89,7 @@ bool entry_has_blocks(Stream *stream, const Record *record) {
     case RECORD_COPY:
         return has_stored(stream, record);
     case RECORD_BATCH:
+    case RECORD_ROUND:
         return has_members(stream, record);
     case RECORD_TXN:
     case RECORD_TXN_PART:

@@ -2,7 +2,7 @@
 # the stream's part of checkpoints, and of the snapshot transfers and repairs of replicas. May include blob/ and
 # what is below it.
 # replica/: Snapshots and repairs of a replica's messages.
-# batch/: Atomic and fast batches, and transactions in a cluster.
+# batch/: Atomic and fast batches, transactions in a cluster, and the entries of Redis rounds.
 # counter/: Counters.
 # forecast/: What the coming checkpoints and index files of a stream will take.
 # expiry/: Large expiries: their entries and markers, and the writes that meet them.
@@ -59,6 +59,7 @@ jetstream_sources += files(
   'batch/batch_counts.c',
   'batch/batch_view.c',
   'batch/fast_control.c',
+  'batch/round_entry.c',
   'batch/stream_batch.c',
   'batch/stream_batch_apply.c',
   'batch/stream_fast.c',

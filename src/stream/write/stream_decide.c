@@ -428,7 +428,7 @@ bool stream_is_subject_full(Stream *stream, Slice subject) {
 }
 
 /* What depends on more than this stream's entries can only be refused on arrival. */
-static ApiError check_server(Stream *stream, const Record *entry) {
+ApiError stream_find_server_refusal(Stream *stream, const Record *entry) {
     Status health = stream_is_file(stream) ? journal_shown_health(stream->js->journal) : OK;
     const bool is_delete = entry && record_is_delete(entry);
     if (health == ERR_FULL && !is_delete)
@@ -452,7 +452,7 @@ static ApiError check_server(Stream *stream, const Record *entry) {
 }
 
 ApiError stream_check_server(Stream *stream, const Record *entry) {
-    ApiError error = check_server(stream, entry);
+    ApiError error = stream_find_server_refusal(stream, entry);
     stream->failed_writes += api_failed(error);
     return error;
 }
@@ -485,7 +485,7 @@ bool stream_admit(Stream *stream, const Record *draft, const PubHeaders *ask,
     if (out_verdict->is_duplicate ||
         (api_failed(out_verdict->error) && !is_late_verdict(out_verdict)))
         return false;
-    ApiError error = check_server(stream, draft);
+    ApiError error = stream_find_server_refusal(stream, draft);
     /* A refusal would tell a client that retries that its stored message is not there. */
     if (api_failed(error) && ask &&
         find_msg_id(stream, ask, draft->time_ns, &out_verdict->duplicate_seq)) {

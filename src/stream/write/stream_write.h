@@ -57,6 +57,12 @@ void stream_propose(Stream *stream, const Record *draft, const PubHeaders *ask,
 void stream_note_flight(Stream *stream, const Record *record);
 void stream_note_completed(Stream *stream, const Record *record);
 uint64_t stream_in_flight_bytes(const Stream *stream);
+/* Other replicas, or the next start, may still apply the entry that was refused. */
+static inline bool stream_refusal_may_count(const Stream *stream, const Record *record,
+                                            Status why) {
+    return record->index && (stream->is_replicated || why == ERR_LEAD_LOST || why == ERR_CLOSED ||
+                             why == ERR_UNSURE);
+}
 
 /* ---- stream_decide.c: whether a message is stored ---- */
 
@@ -95,6 +101,8 @@ const char *stream_check_discard_new(Stream *stream, const Record *message, cons
 /* What depends on more than the stream: health of the log, the server's limits. entry: what it
  * would propose, against the account's limit; NULL: the server alone. */
 ApiError stream_check_server(Stream *stream, const Record *entry);
+/* This works like stream_check_server, and counts no failed write. */
+ApiError stream_find_server_refusal(Stream *stream, const Record *entry);
 /* It holds as many messages as the index can count, but for what may be in flight. */
 bool stream_is_subject_full(Stream *stream, Slice subject);
 /* A message came in with that id before. */

@@ -140,7 +140,8 @@ static void use_remains(Stream *stream, const Record *record, LogPosition place,
     const bool may_find_note = journal_is_past_damage(stream->js->journal, &stream->group);
     const bool has_room = stream_used_seq(stream) < last_seq;
 
-    if (txn_state_lost(stream, record) || record->type == RECORD_BATCH)
+    if (txn_state_lost(stream, record) || record->type == RECORD_BATCH ||
+        record->type == RECORD_ROUND)
         add_members(stream, record, place, last_seq);
     switch ((int)record->type) {
     case RECORD_COPY: /* in mirrors and restored streams, the next message brings its sequence */

@@ -34,7 +34,8 @@ EntryCondition stream_condition_of(const Stream *stream, const Record *record) {
     PubHeaders headers;
     if (is_publish(record))
         return condition_of_publish(stream->config, parse(record, &headers));
-    return record_type_is_batch(record->type) ? DEPENDS_ON_STATE : DEPENDS_ON_NOTHING;
+    return record_type_is_batch(record->type) && record->type != RECORD_ROUND ? DEPENDS_ON_STATE
+                                                                              : DEPENDS_ON_NOTHING;
 }
 
 static void set_verdict(EntryOutcome *outcome, bool is_accepted, uint64_t sequences) {
@@ -91,6 +92,8 @@ void stream_predict(JournalGroup *group, const Record *draft) {
 
     if (is_publish(draft))
         predict_publish(stream, draft, &outcome);
+    else if (draft->type == RECORD_ROUND)
+        set_verdict(&outcome, true, batch_count_members(draft));
     else if (record_type_is_batch(draft->type))
         predict_batch(stream, draft, &outcome);
     /* What expires first may change the verdict, like an entry in flight. */

@@ -2,8 +2,10 @@
  *
  *   in a transaction   id (two numbers) | content | replaced
  *   in a checkpoint    number of the first | of each: as above | sequence | time
+ *   their replies      of each receipt: reply (len, bytes)
  *
- * A version follows `replaced`, behind a 0. No sequence is 0. */
+ * A version follows `replaced`, behind a 0. No sequence is 0. In a transaction a reply follows the
+ * version, which may be 0 then, and another receipt may follow the reply. */
 #include "stream/write/object/write_receipts.h"
 
 #include "base/vec.h"
@@ -17,10 +19,23 @@ typedef struct WriteReceipts {
     size_t dropped;         /* at the front of list */
     uint64_t base;          /* the number of list.at[0] */
     Map64 by_id;            /* WriteId.low -> number + 1 */
+    size_t reply_bytes;     /* of the receipts that have replies, which the list owns */
 } WriteReceipts;
+
+static size_t bytes_with_reply(Slice reply) {
+    enum { ALLOCATION_BYTES = 16 };
+    return sizeof(WriteReceipt) + ALLOCATION_BYTES + reply.len;
+}
+
+static void keep_reply(WriteReceipts *all, WriteReceipt *receipt, Slice reply) {
+    receipt->reply = slice_from(memcpy(mem_alloc(reply.len), reply.ptr, reply.len), reply.len);
+    all->reply_bytes += bytes_with_reply(reply);
+}
 
 static void done(ObjectState *state) {
     WriteReceipts *all = CONTAINER_OF(state, WriteReceipts, state);
+    for (size_t i = all->dropped; i < all->list.len; i++)
+        mem_free((void *)all->list.at[i].reply.ptr);
     vec_done(&all->list);
     map64_done(&all->by_id);
     *all = (WriteReceipts){.state = *state};
@@ -52,16 +67,34 @@ const WriteReceipt *write_receipts_find(const Stream *stream, WriteId id) {
     return found && found->id.high == id.high ? found : NULL;
 }
 
+const WriteReceipt *write_receipts_search(const Stream *stream, WriteId id, uint64_t from) {
+    const WriteReceipt *receipt;
+
+    for (uint64_t number = write_receipts_end(stream);
+         number > from && (receipt = write_receipts_at(stream, number - 1)); number--)
+        if (receipt->id.low == id.low && receipt->id.high == id.high)
+            return receipt;
+    return NULL;
+}
+
 static void add(WriteReceipts *all, const WriteReceipt *receipt) {
     vec_push(&all->list, *receipt);
-    map64_put(&all->by_id, receipt->id.low, (void *)(uintptr_t)(all->base + all->list.len));
+    if (receipt->reply.len)
+        keep_reply(all, &all->list.at[all->list.len - 1], receipt->reply);
+    else
+        map64_put(&all->by_id, receipt->id.low, (void *)(uintptr_t)(all->base + all->list.len));
 }
 
 static void drop_old(WriteReceipts *all, int64_t oldest_ns) {
     for (; all->dropped < all->list.len; all->dropped++) {
         const WriteReceipt *oldest = &all->list.at[all->dropped];
-        if (all->list.len - all->dropped <= WRITE_RECEIPTS_MAX && oldest->time_ns >= oldest_ns)
+        if (all->list.len - all->dropped <= WRITE_RECEIPTS_MAX && oldest->time_ns >= oldest_ns &&
+            all->reply_bytes <= WRITE_REPLIES_BYTES_MAX)
             break;
+        if (oldest->reply.len) {
+            all->reply_bytes -= bytes_with_reply(oldest->reply);
+            mem_free((void *)oldest->reply.ptr);
+        }
         if (write_receipts_find(all->state.stream, oldest->id) == oldest)
             map64_remove(&all->by_id, oldest->id.low);
     }
@@ -73,15 +106,21 @@ static void drop_old(WriteReceipts *all, int64_t oldest_ns) {
     all->dropped = 0;
 }
 
-void write_receipt_write(Buf *out, const WriteReceipt *receipt) {
+static void write_without_reply(Buf *out, const WriteReceipt *receipt) {
     packed_write_u64(out, receipt->id.high);
     packed_write_u64(out, receipt->id.low);
     packed_write_u64(out, receipt->content);
     packed_write_u64(out, receipt->replaced);
-    if (receipt->version) {
+    if (receipt->version || receipt->reply.len) {
         packed_write_u64(out, 0);
         packed_write_u64(out, receipt->version);
     }
+}
+
+void write_receipt_write(Buf *out, const WriteReceipt *receipt) {
+    write_without_reply(out, receipt);
+    if (receipt->reply.len)
+        packed_write_slice(out, receipt->reply);
 }
 
 static bool read_version(Slice *from, WriteReceipt *receipt) {
@@ -100,11 +139,15 @@ static bool read_receipt(Slice *from, WriteReceipt *receipt) {
 
 void write_receipts_apply(Stream *stream, Slice bytes, int64_t time_ns) {
     WriteReceipt receipt = {.seq = stream->state.last_seq, .time_ns = time_ns};
-    if (!read_receipt(&bytes, &receipt))
-        return;
-    WriteReceipts *all = object_state_get(stream, &OPS);
-    add(all, &receipt);
-    drop_old(all, time_ns - (int64_t)WRITE_RECEIPT_AGE_S_MAX * NS_PER_S);
+    WriteReceipts *all = NULL;
+
+    while (read_receipt(&bytes, &receipt) &&
+           (!bytes.len || packed_read_slice(&bytes, &receipt.reply))) {
+        all = all ? all : object_state_get(stream, &OPS);
+        add(all, &receipt);
+    }
+    if (all)
+        drop_old(all, time_ns - (int64_t)WRITE_RECEIPT_AGE_S_MAX * NS_PER_S);
 }
 
 void write_receipts_save(Stream *stream, Buf *out) {
@@ -113,7 +156,7 @@ void write_receipts_save(Stream *stream, Buf *out) {
         return;
     packed_write_u64(out, write_receipts_first(stream));
     for (size_t i = all->dropped; i < all->list.len; i++) {
-        write_receipt_write(out, &all->list.at[i]);
+        write_without_reply(out, &all->list.at[i]);
         packed_write_u64(out, all->list.at[i].seq);
         packed_write_i64(out, all->list.at[i].time_ns);
     }
@@ -124,11 +167,36 @@ Status write_receipts_load(Stream *stream, Slice bytes) {
     done(&all->state);
     if (!packed_read_u64(&bytes, &all->base))
         return ERR_CORRUPT;
-    for (WriteReceipt receipt; bytes.len; add(all, &receipt))
+    for (WriteReceipt receipt = {0}; bytes.len; add(all, &receipt))
         if (!read_receipt(&bytes, &receipt) || !packed_read_u64(&bytes, &receipt.seq) ||
             !packed_read_i64(&bytes, &receipt.time_ns))
             return ERR_CORRUPT;
     return OK;
+}
+
+void write_receipts_save_replies(Stream *stream, Buf *out) {
+    const WriteReceipts *all = object_state_find(stream, &OPS);
+    if (!all || !all->reply_bytes)
+        return;
+    for (size_t i = all->dropped; i < all->list.len; i++)
+        packed_write_slice(out, all->list.at[i].reply);
+}
+
+Status write_receipts_load_replies(Stream *stream, Slice bytes) {
+    WriteReceipts *all = object_state_get(stream, &OPS);
+    Slice reply;
+
+    for (size_t i = 0; i < all->list.len; i++) {
+        if (!packed_read_slice(&bytes, &reply) || all->list.at[i].reply.len)
+            return ERR_CORRUPT;
+        if (reply.len) {
+            keep_reply(all, &all->list.at[i], reply);
+            map64_remove(&all->by_id, all->list.at[i].id.low);
+        }
+    }
+    if (!all->by_id.len)
+        map64_done(&all->by_id);
+    return bytes.len ? ERR_CORRUPT : OK;
 }
 
 void write_receipts_clear(Stream *stream) {

@@ -1,0 +1,208 @@
+/* What the leader of a bucket keeps for Redis calls, and how it runs them.
+ *
+ * A call that only reads runs at once, on the applied state (database.c). All others wait for a
+ * round (round.c), and so does a read that is long. A bucket has one round at a time:
+ *
+ * 1. PAUSING    It pauses the stream, and waits until nothing is in flight. Other entries queue.
+ * 2. RUNNING    The units of the waiting calls run in order, on a fiber. Each sees the applied
+ * state and the writes before it (writes.h), and is kept or dropped as a whole.
+ * 3. IN_FLIGHT  It appends one entry with the writes and the receipts, and ends the pause. It
+ * answers when the entry is applied. A round without writes confirms the lead instead.
+ *
+ * So a round's entry directly follows the state that it has read, and Raft keeps that over a change
+ * of leader. Nothing conflicts, and replicas see only values. A FLUSHDB has a round of its own,
+ * which is PURGING in place of the third step. */
+#pragma once
+
+#include "io/fiber.h"
+#include "io/timer.h"
+#include "journal/queued_pause.h"
+#include "object/object_store.h"
+#include "redis/key_message.h"
+#include "redis/request.h"
+#include "redis/writes.h"
+#include "stream/write/batch/round_entry.h"
+#include "stream/write/object/object_state.h"
+
+typedef struct Database Database;
+typedef struct Round Round;
+
+enum {
+    /* A read does no more work at once, and a round no more in one turn. */
+    WORK_US_MAX = 2000,
+    /* A call's further units wait until its connection has taken so many bytes of replies. */
+    CALL_REPLY_BYTES_MAX = 256 * 1024,
+    /* A buffer that has grown beyond this is freed after its use. */
+    KEPT_BUFFER_BYTES_MAX = 64 * 1024,
+};
+
+typedef enum UnitState {
+    UNIT_GOOD,
+    UNIT_FAILED,    /* Its reply is Unit.error. */
+    UNIT_WAITS,     /* It is a read, and has begun to wait for the disk. */
+    UNIT_POSTPONED, /* It needs a round, or the next one. */
+    UNIT_UNSERVED,  /* The stream takes no writes now, and the sender should try again. */
+} UnitState;
+
+/* It runs one unit after the other. */
+struct Unit {
+    Database *database; /* It is NULL if the bucket is missing. */
+    Round *round;       /* It is NULL in a read. */
+    Wait *wait;
+    Arena *arena;
+    size_t work_us; /* since the read or the turn began */
+
+    /* These belong to the call. */
+    ApiCall *call;
+    Request request; /* Its units are those that have not run yet. */
+    RespOut out;
+    size_t replies_at; /* in out */
+    Buf watched;
+    CallAnswer done, written; /* Their slices have only lengths. written ends at the last write. */
+
+    /* These belong to the unit. */
+    UnitState state;
+    Buf error;
+    int64_t now_ns;
+    size_t reply_at;
+    size_t granted_bytes; /* The memory suffices for so many bytes of reply and writes. */
+    Buf subject;          /* It begins with the prefix, and has the key that was used last. */
+    size_t prefix_len;
+    Buf headers;
+    StoredMsg read; /* The last value borrows from it. */
+};
+
+typedef enum RoundPhase {
+    ROUND_NONE,
+    ROUND_PAUSING,
+    ROUND_RUNNING,
+    ROUND_IN_FLIGHT,
+    ROUND_PURGING
+} RoundPhase;
+
+/* The journal has refused the entry of the round before, which runs again with fewer writes. */
+typedef enum RoundAdmission { ADMITS_ALL, ADMITS_FREEING, ADMITS_NONE } RoundAdmission;
+
+typedef struct RoundCall {
+    ApiCall *call;
+    size_t answer_at, answer_len; /* in Round.answers */
+    bool has_written;
+} RoundCall;
+
+struct Round {
+    RoundPhase phase;
+    List waiting; /* ApiCall. Their connections and POOL_CALLS limit them. */
+    Task task;
+    QueuedPause pause;
+    int64_t time_ns; /* of its entry */
+    Fiber *fiber;
+    Wait wait;
+    bool is_asked, is_on_fiber, is_stopped;
+    Unit unit;
+    VEC(RoundCall) calls;
+    Buf answers, receipts;
+    Writes writes;
+    bool may_grow, is_flush;
+    RoundAdmission admission;
+    ApiError refusal; /* Its text is static. */
+    RoundProposal proposal;
+    ObjectStep purge;
+};
+
+struct Database {
+    ObjectState state;
+    Unit reader;
+    Buf read_answer;
+    Round round;
+    Map64 refreshes; /* refresh.c: sequence -> anything */
+    Timer refresh_timer;
+};
+
+static inline void buf_reset(Buf *buf) {
+    buf_clear(buf);
+    if (buf->cap > KEPT_BUFFER_BYTES_MAX)
+        buf_done(buf);
+}
+
+/* ---- database.c ---- */
+
+extern const ObjectVerb REDIS_READ_VERB, REDIS_WRITE_VERB;
+
+/* ---- unit.c: the keys ---- */
+
+void unit_init(Unit *unit, Database *database, Slice bucket);
+void unit_done(Unit *unit);
+/* The unit has made its wait known to somebody. In a round this returns when that has ended, and
+ * false means that the round is stopped. A read ends, and returns false. */
+bool unit_await(Unit *unit);
+
+typedef struct Key {
+    KeyMessage message;
+    uint64_t seq; /* It is 0 without a message, and for a write of the round. */
+    bool exists;
+} Key;
+
+/* The result is in Unit.subject. */
+Slice unit_subject_of(Unit *unit, Slice key);
+Key unit_read(Unit *unit, Slice subject);
+void unit_write(Unit *unit, Slice subject, const KeyMessage *message);
+
+/* ---- unit_run.c: the units of a call ---- */
+
+/* The replies will be appended to out. call is NULL if the bucket is missing. */
+void unit_begin_call(Unit *unit, ApiCall *call, const Request *request, Buf *out);
+/* This runs the next unit. False means that the call ends before it, for the reason in Unit.state,
+ * or has none left. */
+bool unit_run_next(Unit *unit, int64_t now_ns);
+/* These enclose each unit. The second keeps or drops its writes, and tells whether it has kept any.
+ */
+void unit_begin(Unit *unit, int64_t now_ns);
+bool unit_end(Unit *unit);
+/* This completes the answer in out. */
+void unit_end_call(Unit *unit);
+/* This runs a command of the current unit, which may be any that a client has sent. */
+void unit_run_command(Unit *unit, RedisArgs args);
+/* The result is the length of the first unit if that is a FLUSHDB, or else 0. */
+size_t request_flush_bytes(const Request *request, Arena *arena);
+
+/* ---- unit_limits.c ---- */
+
+/* This fails the unit if its reply and its writes are too large, or if the memory is short. */
+void unit_check_size(Unit *unit);
+/* This fails the unit if there is no room for its writes. */
+void unit_check_room(Unit *unit);
+/* This fails the unit for a write that the server has refused. */
+void unit_refuse(Unit *unit, ApiError error);
+
+/* ---- watch.c ---- */
+
+bool watched_keys_have_changed(Unit *unit, Slice watched);
+
+/* ---- prefetch.c ---- */
+
+/* The unit has missed the cache. This begins to fetch the keys that its call and the waiting calls
+ * name, so that those reads overlap. */
+void prefetch_keys(Unit *unit);
+
+/* ---- round.c ---- */
+
+void round_init(Database *database);
+void round_stop(Round *round);
+void round_done(Round *round);
+/* This takes call. */
+void round_add(Round *round, ApiCall *call);
+/* A round begins in this turn, or after the current one. */
+void round_ask(Round *round);
+
+/* ---- round_run.c ---- */
+
+/* It is the function of the round's fiber. */
+void round_run(void *cookie);
+
+/* ---- refresh.c: keys that are read stay ---- */
+
+void refresh_init(Database *database);
+void refresh_forget(Database *database);
+void refresh_note_read(Database *database, const Key *key);
+/* The round's units have run. */
+void refresh_write(Round *round);

@@ -1,0 +1,187 @@
+#include "redis/redis_call.h"
+
+#include "catalog/bucket_change.h"
+#include "object/bucket/bucket_ops.h"
+#include "object/bucket/declared_bucket.h"
+#include "redis/database_private.h"
+
+void redis_call_add_command(RedisCall *call, const RedisCommand *command, RedisArgs args) {
+    request_write_args(&call->units, args);
+    call->command_count++;
+    call->writes |= command->flags & REDIS_WRITES;
+}
+
+void redis_queue_add_command(RedisQueue *queue, const RedisCommand *command, RedisArgs args) {
+    request_write_args(&queue->bytes, args);
+    queue->count++;
+    queue->writes |= command->flags & REDIS_WRITES;
+}
+
+void redis_queue_add_reply(RedisQueue *queue, Slice reply) {
+    request_write_reply(&queue->bytes, reply);
+    queue->count++;
+}
+
+void redis_call_add_multi(RedisCall *call, const RedisQueue *queue, Slice watched) {
+    request_write_multi(&call->units, watched, queue->count, buf_slice(&queue->bytes));
+    call->command_count += 1 + queue->count;
+    call->writes |= queue->writes;
+}
+
+static Request request_of(const RedisCall *call) {
+    const RedisAccess *access = call->access;
+    const uint64_t max = access->value_bytes_max < REDIS_UNIT_BYTES_MAX ? access->value_bytes_max
+                                                                        : REDIS_UNIT_BYTES_MAX;
+
+    return (Request){buf_slice(&call->units), (uint32_t)max, access->is_resp3, access->may_flush};
+}
+
+/* ---- answers ---- */
+
+static void lose(RedisCall *call, Slice reason) {
+    call->done(call, &(RedisAnswer){.is_lost = true, .reason = reason});
+}
+
+static void finish(RedisCall *call, const CallAnswer *answer) {
+    buf_consume(&call->units, answer->request_bytes);
+    if (redis_call_is_empty(call)) {
+        call->command_count = 0;
+        call->writes = false;
+        buf_reset(&call->units);
+    }
+    call->done(call, &(RedisAnswer){.units = answer->units,
+                                    .replies = answer->replies,
+                                    .watched = answer->watched});
+}
+
+static const char *error_code_of(ObjectStatus status) {
+    return status == OBJECT_FULL ? "OOM" : status == OBJECT_DENIED ? "NOPERM" : "ERR";
+}
+
+/* Each unit gets the error. */
+static void refuse(RedisCall *call, ObjectResult result) {
+    Arena *turn = call->access->js->home->turn;
+    CallAnswer answer = {.request_bytes = (uint32_t)call->units.len};
+    Buf replies = {0};
+    RequestItem item;
+
+    for (Slice rest = buf_slice(&call->units); request_read_unit(&rest, turn, &item);
+         answer.units++)
+        resp_write_errorf((RespOut){&replies}, "%s cannot use bucket %.*s: %.*s",
+                          error_code_of(result.status), SLICE_ARG(call->access->bucket),
+                          SLICE_ARG(result.reason));
+    answer.replies = buf_slice(&replies);
+    finish(call, &answer);
+    buf_done(&replies);
+}
+
+/* ---- a missing bucket ---- */
+
+static void send_to_leader(RedisCall *call);
+
+static void on_created(StreamRequest *request, ApiError error) {
+    RedisCall *call = CONTAINER_OF(request, RedisCall, creation);
+
+    buf_done(&call->config);
+    if (!api_failed(error) || error.is_unsure || error.code == JSStreamNameExistErr ||
+        error.code == BUCKET_CHANGE_OUTDATED)
+        send_to_leader(call);
+    else
+        refuse(call, object_result_of(error));
+}
+
+static void create_bucket(RedisCall *call) {
+    const RedisAccess *access = call->access;
+    const DeclaredBucket usual = {.name = access->bucket, .is_kv = true, .history = 1};
+
+    call->has_created = true;
+    buf_append(&call->config, bucket_kv_stream(access->js->home->turn, access->bucket));
+    const size_t name_len = call->config.len;
+    declared_bucket_write_config(&call->config, access->declared ? access->declared : &usual,
+                                 bucket_usual_replicas(access->js));
+    call->creation.done = on_created;
+    stream_request_send(&call->creation, &call->bucket,
+                        (StreamChange){.verb = STREAM_CREATE,
+                                       .config = slice_from_at(buf_slice(&call->config), name_len),
+                                       .stream = slice_first(buf_slice(&call->config), name_len)});
+}
+
+/* The units up to the first write run here, on no keys. */
+static void run_without_bucket(RedisCall *call) {
+    JetStream *js = call->access->js;
+    const Request request = request_of(call);
+    Buf body = {0};
+    CallAnswer answer;
+    Unit unit;
+
+    unit_init(&unit, NULL, call->access->bucket);
+    unit.arena = js->home->turn;
+    unit_begin_call(&unit, NULL, &request, &body);
+    while (unit_run_next(&unit, jetstream_now_ns(js)))
+        continue;
+    unit_end_call(&unit);
+    unit_done(&unit);
+    if (call_answer_parse(buf_slice(&body), &answer) && answer.units)
+        finish(call, &answer);
+    else if (!call->access->may_create)
+        refuse(call, (ObjectResult){OBJECT_DENIED,
+                                    LIT("it is missing, and this user may not create it")});
+    else if (call->has_created)
+        lose(call, LIT("the bucket could not be created in time"));
+    else
+        create_bucket(call);
+    buf_done(&body);
+}
+
+/* ---- sending ---- */
+
+static void on_answer(ObjectCall *sent, ObjectResult result, const ObjectMessage *message) {
+    RedisCall *call = CONTAINER_OF(sent, RedisCall, sent);
+    CallAnswer answer;
+
+    if (result.status == OBJECT_NOT_DONE)
+        lose(call, result.reason);
+    else if (result.status == OBJECT_OUTCOME_UNKNOWN)
+        lose(call, LIT("the outcome of a write is unknown"));
+    else if (result.status == OBJECT_NO_BUCKET)
+        run_without_bucket(call);
+    else if (result.status != OBJECT_OK)
+        refuse(call, result);
+    else if (call_answer_parse(message->body, &answer) && answer.units &&
+             answer.request_bytes <= call->units.len)
+        finish(call, &answer);
+    else
+        lose(call, LIT("the answer of the bucket's leader is not understood"));
+}
+
+static void send_to_leader(RedisCall *call) {
+    const Request request = request_of(call);
+
+    request_write_end(&call->units, &request);
+    call->sent.done = on_answer;
+    object_call_send(&call->sent, &call->bucket,
+                     call->writes ? &REDIS_WRITE_VERB : &REDIS_READ_VERB,
+                     &(ObjectMessage){.body = buf_slice(&call->units)});
+    call->units.len = request.units.len;
+}
+
+void redis_call_send(RedisCall *call, const RedisAccess *access) {
+    ASSERT(!redis_call_is_empty(call));
+    call->access = access;
+    call->bucket = (ObjectAccess){.js = access->js,
+                                  .account = access->account,
+                                  .bucket = access->bucket,
+                                  .author = access->author};
+    call->has_created = false;
+    send_to_leader(call);
+}
+
+void redis_call_done(RedisCall *call) {
+    object_call_cancel(&call->sent);
+    if (call->config.len)
+        stream_request_cancel(&call->creation);
+    buf_done(&call->config);
+    buf_done(&call->units);
+    call->command_count = 0;
+    call->writes = false;
+}

@@ -1,0 +1,49 @@
+/* The bodies of a Redis call and of its answer. Servers send them to each other, and receipts store
+ * answers. Numbers are packed (stream/index/packed.h) unless they have a width.
+ *
+ *   request:    units | u32 the largest value | u8 1 for RESP3, + 2 if it may flush
+ *   unit:       arguments, or of a MULTI: 0 | watched (len, bytes) | count | queue (len, bytes)
+ *   queue:      of each: arguments, or 0 | reply (len, bytes)
+ *   arguments:  count | of each: len, bytes
+ *   answer:     replies | watched | u32 length of watched | u32 units | u32 their bytes in the
+ * request
+ */
+#pragma once
+
+#include "base/arena.h"
+#include "proto/redis/redis_command.h"
+
+typedef struct Request {
+    Slice units;
+    uint32_t value_bytes_max;
+    bool is_resp3, may_flush;
+} Request;
+
+/* It is a unit, or a part of a MULTI's queue. */
+typedef struct RequestItem {
+    RedisArgs args; /* Without any, the other fields count. */
+    Slice reply;
+    Slice watched, queue;
+    uint64_t count;
+} RequestItem;
+
+void request_write_args(Buf *out, RedisArgs args);
+void request_write_reply(Buf *out, Slice reply);
+void request_write_multi(Buf *out, Slice watched, uint64_t count, Slice queue);
+/* out has the units already. */
+void request_write_end(Buf *out, const Request *request);
+
+/* The readers borrow from the bytes, and put lists of arguments into arena. False means that the
+ * bytes are at their end, or are not understood. */
+bool request_parse(Slice body, Request *out_request);
+bool request_read_unit(Slice *from, Arena *arena, RequestItem *out_item);
+bool request_read_queued(Slice *from, Arena *arena, RequestItem *out_item);
+
+typedef struct CallAnswer {
+    Slice replies, watched;
+    uint32_t units, request_bytes;
+} CallAnswer;
+
+/* out has the replies already. */
+void call_answer_write_end(Buf *out, const CallAnswer *answer);
+bool call_answer_parse(Slice body, CallAnswer *out_answer);

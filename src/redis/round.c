@@ -1,0 +1,270 @@
+/* The life of a round, from its pause to its answers. database_private.h has the steps. */
+#include "journal/store_memory.h"
+#include "redis/database_private.h"
+#include "store/format/delete_flag.h"
+
+static Stream *stream_of(const Round *round) {
+    return unit_stream(&round->unit);
+}
+
+void round_ask(Round *round) {
+    round->is_asked = true;
+    if (round->phase == ROUND_NONE)
+        worker_run_this_turn(stream_of(round)->group.home, &round->task);
+}
+
+void round_add(Round *round, ApiCall *call) {
+    wait_add(&round->waiting, &call->wait);
+    if (!round->is_asked)
+        round_ask(round);
+}
+
+/* ---- the end ---- */
+
+static void end_pause(Round *round) {
+    Stream *stream = stream_of(round);
+
+    if (!round->pause.held)
+        return;
+    journal_end_pause(stream->js->journal, &stream->group, &round->pause);
+    if (stream->has_waits) /* Readers have counted the pause as an entry. */
+        stream_wake(stream);
+}
+
+/* The round has no calls left. */
+static void end(Round *round, RoundAdmission next) {
+    end_pause(round);
+    vec_clear(&round->calls);
+    buf_reset(&round->answers);
+    buf_reset(&round->receipts);
+    writes_clear(&round->writes);
+    round->phase = ROUND_NONE;
+    round->admission = next;
+    round->is_stopped = round->may_grow = round->is_flush = false;
+    if (round->is_asked || !list_is_empty(&round->waiting))
+        round_ask(round);
+}
+
+static Slice answer_of(const Round *round, const RoundCall *one) {
+    return slice_from(round->answers.ptr + one->answer_at, one->answer_len);
+}
+
+static void answer_calls(Round *round) {
+    for (size_t i = 0; i < round->calls.len; i++)
+        object_answer(round->calls.at[i].call, (ObjectResult){0},
+                      &(ObjectMessage){.body = answer_of(round, &round->calls.at[i])});
+    end(round, ADMITS_ALL);
+}
+
+static void abandon_waiting(Round *round) {
+    for (Link *link; (link = list_pop_front(&round->waiting));)
+        object_abandon(CONTAINER_OF(link, ApiCall, wait.link));
+    refresh_forget(round->unit.database);
+    round->is_asked = false;
+}
+
+/* Their senders try again, at the next leader if there is one. */
+static void abandon_calls(Round *round) {
+    for (size_t i = 0; i < round->calls.len; i++)
+        object_abandon(round->calls.at[i].call);
+    if (round->is_stopped)
+        abandon_waiting(round);
+    end(round, ADMITS_ALL);
+}
+
+/* Nobody has seen anything of the round. */
+static void run_again(Round *round, RoundAdmission admission) {
+    while (round->calls.len)
+        list_push_front(&round->waiting, &vec_pop(&round->calls).call->wait.link);
+    end(round, admission);
+}
+
+/* ---- the entry ---- */
+
+static void on_applied(RoundProposal *proposal) {
+    Round *round = CONTAINER_OF(proposal, Round, proposal);
+
+    /* The commit has confirmed the lead, also for the calls that have only read. */
+    for (size_t i = 0; i < round->calls.len; i++)
+        object_call_end_entry(round->calls.at[i].call, true);
+    answer_calls(round);
+}
+
+static ApiError error_of(const Stream *stream, Status why) {
+    if (why == ERR_IO)
+        return (ApiError){.code = JSStreamStoreFailedF, .text = LIT("write error on the log")};
+    return journal_lacks_memory(stream->js->journal, &stream->group)
+               ? api_error_no_memory()
+               : api_error(JSStorageResourcesExceededErr);
+}
+
+static void on_refused(RoundProposal *proposal, Status why, bool may_count) {
+    Round *round = CONTAINER_OF(proposal, Round, proposal);
+
+    for (size_t i = 0; i < round->calls.len; i++)
+        object_call_end_entry(round->calls.at[i].call, may_count && round->calls.at[i].has_written);
+    if (may_count || round->is_stopped || (why != ERR_FULL && why != ERR_IO)) {
+        abandon_calls(round);
+        return;
+    }
+    round->refusal = error_of(stream_of(round), why);
+    run_again(round, why == ERR_FULL && round->may_grow ? ADMITS_FREEING : ADMITS_NONE);
+}
+
+static void propose(Round *round) {
+    Stream *stream = stream_of(round);
+    Buf messages = {0};
+
+    writes_append_messages(&round->writes, stream, round->time_ns, &messages);
+    for (size_t i = 0; i < round->calls.len; i++)
+        object_call_begin_entry(round->calls.at[i].call, stream);
+    round->phase = ROUND_IN_FLIGHT;
+    round_entry_propose(stream,
+                        &(Record){.type = RECORD_ROUND,
+                                  .flags = round->may_grow ? 0 : RECORD_DELETES,
+                                  .time_ns = round->time_ns,
+                                  .headers = buf_slice(&round->receipts),
+                                  .payload = buf_slice(&messages)},
+                        &round->proposal);
+    buf_done(&messages);
+    end_pause(round);
+}
+
+static void on_purged(ObjectStep *step, ApiCall *call, Stream *stream, ObjectResult result) {
+    Round *round = CONTAINER_OF(step, Round, purge);
+
+    if (call && result.status == OBJECT_OK) {
+        answer_calls(round);
+        return;
+    }
+    if (call && result.status == OBJECT_NOT_DONE)
+        object_abandon(call);
+    else if (call)
+        object_answer(call, result, NULL);
+    end(round, ADMITS_ALL);
+}
+
+/* A purge depends on no state, so the entries that have waited may go first. */
+static void purge(Round *round) {
+    const RoundCall *flush = &round->calls.at[0];
+    const WriteReceipt receipt = {.id = object_call_history(flush->call)->id,
+                                  .reply = answer_of(round, flush)};
+
+    round->phase = ROUND_PURGING;
+    end_pause(round);
+    object_store_commit_purge(&round->purge, flush->call, stream_of(round), LIT(">"), 0, &receipt);
+}
+
+/* ---- running ---- */
+
+static bool has_expired_write(const Round *round) {
+    for (size_t i = 0; i < round->calls.len; i++)
+        if (round->calls.at[i].has_written &&
+            object_call_has_expired(round->calls.at[i].call, stream_of(round)))
+            return true;
+    return false;
+}
+
+static void go_on(Round *round) {
+    round->is_on_fiber = true;
+    const bool has_run = fiber_resume(round->fiber);
+    round->is_on_fiber = false;
+    if (!has_run)
+        return;
+    round->is_stopped |= !stream_is_served(stream_of(round));
+    if (round->is_stopped)
+        abandon_calls(round);
+    else if (round->is_flush)
+        purge(round);
+    else if (!round->writes.all.len)
+        answer_calls(round);
+    else if (has_expired_write(round))
+        run_again(round, round->admission);
+    else
+        propose(round);
+}
+
+static void stop_running(Round *round) {
+    round->is_stopped = true;
+    round->unit.state = UNIT_POSTPONED;
+}
+
+static void on_wait_over(Wait *wait, WaitEnd end) {
+    Round *round = CONTAINER_OF(wait, Round, wait);
+
+    if (end != WAIT_READY)
+        stop_running(round);
+    go_on(round);
+}
+
+static void on_drained(QueuedPause *pause) {
+    Round *round = CONTAINER_OF(pause, Round, pause);
+    Stream *stream = stream_of(round);
+
+    if (!round->fiber)
+        round->fiber = fiber_new(round_run, round);
+    /* The bucket's config may have changed since the calls arrived. */
+    if (!round->fiber || !stream_is_served(stream) ||
+        REDIS_WRITE_VERB.buckets->check(stream, true).status) {
+        round->is_stopped = true;
+        abandon_calls(round);
+        return;
+    }
+    round->phase = ROUND_RUNNING;
+    round->is_asked = false;
+    round->proposal.next_seq = stream_next_seq(stream);
+    go_on(round);
+}
+
+/* The entries behind the pause take their times later. */
+static void begin(Task *task) {
+    Round *round = CONTAINER_OF(task, Round, task);
+    Stream *stream = stream_of(round);
+
+    round->phase = ROUND_PAUSING;
+    round->time_ns = stream_clock(stream);
+    journal_queue_pause(stream->js->journal, &stream->group, &round->pause);
+}
+
+/* ---- set-up ---- */
+
+void round_init(Database *database) {
+    Round *round = &database->round;
+
+    list_init(&round->waiting);
+    task_init(&round->task, begin);
+    round->pause.drained = on_drained;
+    round->wait.done = on_wait_over;
+    link_init(&round->wait.link);
+    round->proposal = (RoundProposal){on_applied, on_refused};
+    round->purge.then = on_purged;
+    round->unit.round = round;
+    round->unit.wait = &round->wait;
+    round->unit.arena = arena_new_small();
+}
+
+/* An entry in flight ends by itself. */
+void round_stop(Round *round) {
+    task_cancel(&round->task);
+    abandon_waiting(round);
+    if (round->phase == ROUND_NONE)
+        return;
+    stop_running(round);
+    if (round->phase == ROUND_PAUSING) {
+        abandon_calls(round);
+    } else if (round->phase == ROUND_RUNNING && !round->is_on_fiber) {
+        wait_cancel(&round->wait);
+        go_on(round);
+    }
+}
+
+void round_done(Round *round) {
+    ASSERT(round->phase == ROUND_NONE);
+    task_cancel(&round->task);
+    fiber_free(round->fiber);
+    arena_free(round->unit.arena);
+    vec_done(&round->calls);
+    buf_done(&round->answers);
+    buf_done(&round->receipts);
+    writes_done(&round->writes);
+}

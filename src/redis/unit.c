@@ -1,0 +1,273 @@
+/* The keys as a unit sees them: the applied state, with the writes of its round on top. */
+#include <stdarg.h>
+
+#include "io/clock.h"
+#include "proto/redis/redis_key.h"
+#include "redis/database_private.h"
+#include "stream/message/stream_index.h"
+#include "stream/message/stream_wait.h"
+
+enum {
+    /* A message may leave the cache before it is read. After so many tries the unit fails. */
+    FETCHES_MAX = 32,
+    BUDGET_PER_US = 16, /* of WORKER_BUDGET */
+    BYTES_PER_US = 2048,
+};
+
+void unit_init(Unit *unit, Database *database, Slice bucket) {
+    *unit = (Unit){.database = database};
+    buf_printf(&unit->subject, KV_SUBJECT_PREFIX "%.*s.", SLICE_ARG(bucket));
+    unit->prefix_len = unit->subject.len;
+}
+
+void unit_done(Unit *unit) {
+    buf_done(&unit->watched);
+    buf_done(&unit->error);
+    buf_done(&unit->subject);
+    buf_done(&unit->headers);
+}
+
+RespOut unit_out(const Unit *unit) {
+    return unit->out;
+}
+
+int64_t unit_now_ms(const Unit *unit) {
+    return unit->now_ns / NS_PER_MS;
+}
+
+Arena *unit_arena(const Unit *unit) {
+    return unit->arena;
+}
+
+size_t unit_value_bytes_max(const Unit *unit) {
+    return unit->request.value_bytes_max;
+}
+
+Stream *unit_stream(const Unit *unit) {
+    return unit->database ? unit->database->state.stream : NULL;
+}
+
+Slice unit_subject_prefix(const Unit *unit) {
+    return arena_copy(unit->arena, slice_from(unit->subject.ptr, unit->prefix_len));
+}
+
+size_t unit_written_count(const Unit *unit) {
+    return unit->round ? unit->round->writes.all.len : 0;
+}
+
+Slice unit_written_subject(const Unit *unit, size_t number) {
+    return unit->round->writes.all.at[number]->subject;
+}
+
+/* ---- failing and waiting ---- */
+
+void unit_fail(Unit *unit, const char *format, ...) {
+    va_list args;
+
+    if (unit_has_failed(unit))
+        return;
+    unit->state = UNIT_FAILED;
+    buf_clear(&unit->error);
+    va_start(args, format);
+    buf_vprintf(&unit->error, format, args);
+    va_end(args);
+}
+
+bool unit_has_failed(const Unit *unit) {
+    return unit->state != UNIT_GOOD;
+}
+
+bool unit_await(Unit *unit) {
+    if (!unit->round) {
+        unit->state = UNIT_WAITS;
+        return false;
+    }
+    fiber_yield(unit->round->fiber);
+    unit->work_us = 0;
+    return !unit->round->is_stopped;
+}
+
+void unit_count_work(Unit *unit, size_t microseconds) {
+    Stream *stream = unit_stream(unit);
+
+    unit_check_size(unit);
+    if (!stream || unit_has_failed(unit))
+        return;
+    worker_spend(stream->group.home, microseconds * BUDGET_PER_US);
+    unit->work_us += microseconds;
+    if (unit->work_us <= WORK_US_MAX)
+        return;
+    if (unit->round) {
+        stream_wait_for_turn(stream, unit->wait);
+        (void)unit_await(unit);
+    } else {
+        unit->state = UNIT_POSTPONED;
+    }
+}
+
+bool unit_look_up(Unit *unit, void (*lookups)(void *cookie), void *cookie) {
+    Stream *stream = unit_stream(unit);
+
+    while (!unit_has_failed(unit) && !stream_index_try(stream, lookups, cookie)) {
+        stream_index_wait(stream, unit->wait);
+        prefetch_keys(unit);
+        (void)unit_await(unit);
+    }
+    return !unit_has_failed(unit);
+}
+
+/* ---- reading ---- */
+
+typedef struct LastMessage {
+    Stream *stream;
+    Slice subject;
+    uint64_t seq;
+    MsgSlot slot;
+} LastMessage;
+
+static void find_last(void *cookie) {
+    LastMessage *last = cookie;
+
+    last->seq = stream_last_of(last->stream, last->subject);
+    if (last->seq)
+        last->slot = *msg_index_get(last->stream->index, last->seq);
+}
+
+static bool fetch(Unit *unit, uint64_t seq) {
+    Stream *stream = unit_stream(unit);
+    Status status;
+
+    stored_msg_done(&unit->read);
+    unit->read = (StoredMsg){0};
+    for (unsigned fetches = 0;
+         (status = stream_read(stream, seq, &unit->read)) == ERR_AGAIN && fetches < FETCHES_MAX;
+         fetches++) {
+        stream_fetch(stream, seq, unit->wait);
+        prefetch_keys(unit);
+        if (!unit_await(unit))
+            return false;
+    }
+    if (status == ERR_AGAIN || status == ERR_IO)
+        unit_fail(unit, "ERR the server cannot read its disk now");
+    else if (status != OK && status != ERR_NOT_FOUND)
+        unit_fail(unit, "ERR the key's value is damaged; SET replaces it");
+    return status == OK;
+}
+
+/* A round that began before the key expired may still give it another expiry. */
+static bool may_be_renewed(const Round *round, Slice subject) {
+    return round->phase == ROUND_RUNNING ||
+           (round->phase == ROUND_IN_FLIGHT && writes_find(&round->writes, subject));
+}
+
+static Key key_of(Unit *unit, const StoredMsg *msg) {
+    Key key = {.message = key_message_read(unit_stream(unit), msg), .seq = msg->seq};
+    const int64_t ends_ms = value_ends_ms(&key.message.value);
+    const bool has_expired = ends_ms && ends_ms <= unit_now_ms(unit);
+
+    if (has_expired && !unit->round && may_be_renewed(&unit->database->round, msg->subject))
+        unit->state = UNIT_POSTPONED;
+    key.exists = !key.message.is_marker && !has_expired;
+    return key;
+}
+
+/* Without needs_message, the result may have only seq and exists. */
+static Key read_key(Unit *unit, Slice subject, bool needs_message) {
+    LastMessage last = {.stream = unit_stream(unit), .subject = subject};
+
+    unit_count_work(unit, 1);
+    if (!last.stream || unit_has_failed(unit))
+        return (Key){0};
+    const Written *written = unit->round ? writes_find(&unit->round->writes, subject) : NULL;
+    if (written)
+        return key_of(unit, &(StoredMsg){.time_ns = unit->round->time_ns,
+                                         .headers = written->draft->headers,
+                                         .payload = written->draft->payload});
+    if (!unit_look_up(unit, find_last, &last) || !last.seq)
+        return (Key){0};
+    if (last.slot.is_tombstone)
+        return (Key){.seq = last.seq};
+    if (!needs_message && !(last.slot.size & MSG_HAS_TTL) && last.stream->config->max_age_ns <= 0)
+        return (Key){.seq = last.seq, .exists = true};
+    unit->work_us += (last.slot.size & MSG_LEN_MASK) / BYTES_PER_US;
+    return fetch(unit, last.seq) ? key_of(unit, &unit->read) : (Key){0};
+}
+
+Key unit_read(Unit *unit, Slice subject) {
+    return read_key(unit, subject, true);
+}
+
+bool unit_has_subject(Unit *unit, Slice subject) {
+    return read_key(unit, subject, false).exists;
+}
+
+Slice unit_subject_of(Unit *unit, Slice key) {
+    unit->subject.len = unit->prefix_len;
+    /* No subject is longer, so the key is as absent as this beginning of it. */
+    redis_key_encode(&unit->subject, slice_first(key, UINT16_MAX));
+    unit->work_us += unit->subject.len * 8 / BYTES_PER_US;
+    return buf_slice(&unit->subject);
+}
+
+bool unit_get(Unit *unit, Slice key, Value *out_value) {
+    const Key found = unit_read(unit, unit_subject_of(unit, key));
+
+    if (!found.exists)
+        return false;
+    refresh_note_read(unit->database, &found);
+    *out_value = found.message.value;
+    return true;
+}
+
+/* ---- writing ---- */
+
+static void check_message(Unit *unit, const Record *message, const Value *value) {
+    const Stream *stream = unit_stream(unit);
+
+    if (message->subject.len > UINT16_MAX)
+        unit_fail(unit, "ERR the key is too long");
+    else if (message->payload.len > unit->request.value_bytes_max)
+        unit_fail(unit, "ERR string exceeds maximum allowed size (max_payload)");
+    else if (!stream_fits(stream, message))
+        unit_fail(unit, "ERR string exceeds maximum allowed size (the bucket's max_value_size)");
+    else if (value->expires_ms && !stream->config->allow_msg_ttl)
+        unit_fail(unit,
+                  "ERR the bucket allows no expiries; run: nats stream edit %.*s --allow-msg-ttl",
+                  SLICE_ARG(stream_name(stream)));
+}
+
+void unit_write(Unit *unit, Slice subject, const KeyMessage *key) {
+    if (!unit->round && !unit_has_failed(unit))
+        unit->state = UNIT_POSTPONED;
+    if (unit_has_failed(unit))
+        return;
+    buf_clear(&unit->headers);
+    key_message_write_headers(&unit->headers, unit_stream(unit), key, unit->round->time_ns);
+    const Record message = {
+        .subject = subject, .headers = buf_slice(&unit->headers), .payload = key->value.bytes};
+    check_message(unit, &message, &key->value);
+    if (!unit_has_failed(unit))
+        writes_put(&unit->round->writes, unit_stream(unit), &message, key->is_marker);
+    unit_count_work(unit, 1 + message.payload.len / BYTES_PER_US);
+}
+
+static Slice author_of_call(const Unit *unit) {
+    return unit->call ? author_text(&unit->call->author) : (Slice){0};
+}
+
+bool unit_delete(Unit *unit, Slice key) {
+    const Slice subject = unit_subject_of(unit, key);
+
+    if (!unit_has_subject(unit, subject))
+        return false;
+    unit_write(unit, subject, &(KeyMessage){.author = author_of_call(unit), .is_marker = true});
+    return true;
+}
+
+void unit_set(Unit *unit, Slice key, const Value *value) {
+    if (value->expires_ms && value->expires_ms <= unit_now_ms(unit))
+        (void)unit_delete(unit, key);
+    else
+        unit_write(unit, unit_subject_of(unit, key),
+                   &(KeyMessage){.value = *value, .author = author_of_call(unit)});
+}

@@ -1,0 +1,63 @@
+/* WATCH keeps nothing at the leader. The connection gets what each key was like, and sends that
+ * back with its EXEC. So writes through NATS count too, and a watch outlasts its leader.
+ *
+ *   packed, of each key:  key (len, bytes) | creation of the bucket | 1 if it exists | revision
+ *
+ * The revision of an absent key is the sequence of its marker or of its expired value, or 0. */
+#include "redis/database_private.h"
+#include "stream/index/packed.h"
+
+typedef struct Watched {
+    int64_t created_ns;
+    uint64_t exists, revision;
+} Watched;
+
+/* False means that the round has written the key, which has no sequence yet. */
+static bool look_at(Unit *unit, Slice name, Watched *out_watched) {
+    const Slice subject = unit_subject_of(unit, name);
+    const Stream *stream = unit_stream(unit);
+
+    if (unit->round && writes_find(&unit->round->writes, subject))
+        return false;
+    const Key key = unit_read(unit, subject);
+    *out_watched = (Watched){stream ? stream->created_ns : 0, key.exists,
+                             key.message.revision ? key.message.revision : key.seq};
+    return true;
+}
+
+void command_watch(Unit *unit, RedisArgs args) {
+    Watched seen;
+
+    for (size_t i = 1; i < args.len && !unit_has_failed(unit); i++) {
+        if (!look_at(unit, args.at[i], &seen)) {
+            unit->state = UNIT_POSTPONED;
+            return;
+        }
+        packed_write_slice(&unit->watched, args.at[i]);
+        packed_write_i64(&unit->watched, seen.created_ns);
+        packed_write_u64(&unit->watched, seen.exists);
+        packed_write_u64(&unit->watched, seen.revision);
+    }
+    resp_write_ok(unit->out);
+}
+
+/* A key that was absent has not changed when only its marker or its expired value has gone. */
+static bool is_same(const Watched *then, const Watched *now) {
+    if (then->exists != now->exists)
+        return false;
+    return (!now->exists && !now->revision) ||
+           (now->revision == then->revision && now->created_ns == then->created_ns);
+}
+
+bool watched_keys_have_changed(Unit *unit, Slice watched) {
+    Watched then, now;
+    Slice name;
+
+    while (watched.len && !unit_has_failed(unit))
+        if (!packed_read_slice(&watched, &name) || !packed_read_i64(&watched, &then.created_ns) ||
+            !packed_read_u64(&watched, &then.exists) ||
+            !packed_read_u64(&watched, &then.revision) || !look_at(unit, name, &now) ||
+            !is_same(&then, &now))
+            return true;
+    return false;
+}

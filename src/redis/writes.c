@@ -1,0 +1,144 @@
+#include "redis/writes.h"
+
+#include "base/bytes.h"
+#include "stream/message/messages.h"
+#include "stream/write/usage.h"
+
+void writes_clear(Writes *writes) {
+    writes_keep_unit(writes);
+    for (size_t i = 0; i < writes->all.len; i++)
+        mem_free(writes->all.at[i]->draft);
+    if (writes->arena)
+        arena_reset(writes->arena);
+    map_done(&writes->by_subject);
+    vec_done(&writes->all);
+    vec_done(&writes->of_unit);
+    *writes = (Writes){.arena = writes->arena};
+}
+
+void writes_done(Writes *writes) {
+    writes_clear(writes);
+    arena_free(writes->arena);
+    writes->arena = NULL;
+}
+
+static Draft *new_draft(const Stream *stream, const Record *message, bool is_marker) {
+    Draft *draft = mem_alloc(sizeof *draft + message->headers.len + message->payload.len);
+    char *to = draft->text;
+
+    draft->headers = bytes_keep(&to, message->headers);
+    draft->payload = bytes_keep(&to, message->payload);
+    draft->bytes = usage_of_record(stream, message);
+    draft->is_marker = is_marker;
+    return draft;
+}
+
+static Written *add_subject(Writes *writes, Slice subject) {
+    if (!writes->arena)
+        writes->arena = arena_new_small();
+    Written *written = arena_alloc(writes->arena, sizeof *written);
+    *written = (Written){.subject = arena_copy(writes->arena, subject)};
+    map_put(&writes->by_subject, written->subject, written);
+    vec_push(&writes->all, written);
+    return written;
+}
+
+void writes_put(Writes *writes, const Stream *stream, const Record *message, bool is_marker) {
+    Draft *draft = new_draft(stream, message, is_marker);
+    Written *written = writes_find(writes, message->subject);
+
+    if (written)
+        writes->bytes -= written->draft->bytes;
+    else
+        written = add_subject(writes, message->subject);
+    if (written->is_of_unit) {
+        writes->unit_bytes -= written->draft->bytes;
+        mem_free(written->draft);
+    } else {
+        written->earlier = written->draft;
+        written->is_of_unit = true;
+        vec_push(&writes->of_unit, written);
+    }
+    written->draft = draft;
+    writes->bytes += draft->bytes;
+    writes->unit_bytes += draft->bytes;
+}
+
+void writes_keep_unit(Writes *writes) {
+    while (writes->of_unit.len) {
+        Written *written = vec_pop(&writes->of_unit);
+        mem_free(written->earlier);
+        written->earlier = NULL;
+        written->is_of_unit = false;
+    }
+    writes->unit_bytes = 0;
+}
+
+static void remove_last_subject(Writes *writes) {
+    const Written *written = vec_pop(&writes->all);
+
+    map_remove(&writes->by_subject, written->subject);
+    if (writes->counted <= writes->all.len)
+        return;
+    writes->counted--;
+    writes->replaced_bytes -= written->replaced_bytes;
+    writes->replaced_messages -= written->replaced_bytes > 0;
+}
+
+void writes_drop_unit(Writes *writes) {
+    while (writes->of_unit.len) {
+        Written *written = vec_pop(&writes->of_unit);
+        writes->bytes += (written->earlier ? written->earlier->bytes : 0) - written->draft->bytes;
+        mem_free(written->draft);
+        written->draft = written->earlier;
+        written->earlier = NULL;
+        written->is_of_unit = false;
+        if (!written->draft)
+            remove_last_subject(writes);
+    }
+    writes->unit_bytes = 0;
+}
+
+/* A subject that has all its history loses its oldest message. */
+void writes_count_next(Writes *writes, Stream *stream) {
+    const int64_t history = stream->config->max_msgs_per_subject;
+    Written *written = writes->all.at[writes->counted];
+    SubjectState key;
+
+    stream_subject_state(stream, written->subject, &key);
+    if (history > 0 && key.count >= (uint64_t)history)
+        written->replaced_bytes = stream_accounted_bytes(
+            stream, written->subject.len, msg_index_get(stream->index, key.first_seq)->size);
+    written->has_messages = key.count > 0;
+    writes->replaced_bytes += written->replaced_bytes;
+    writes->replaced_messages += written->replaced_bytes > 0;
+    writes->counted++;
+}
+
+bool writes_unit_grows(const Writes *writes) {
+    int64_t growth = 0;
+
+    for (size_t i = 0; i < writes->of_unit.len; i++) {
+        const Written *written = writes->of_unit.at[i];
+        const uint64_t before =
+            written->earlier ? written->earlier->bytes : written->replaced_bytes;
+        const int64_t change = (int64_t)(written->draft->bytes - before);
+        if (change < 0 || !written->draft->is_marker ||
+            !(written->earlier || written->has_messages))
+            growth += change;
+    }
+    return growth > 0;
+}
+
+void writes_append_messages(const Writes *writes, const Stream *stream, int64_t time_ns, Buf *out) {
+    (void)buf_reserve(out, writes->bytes + writes->all.len * RECORD_HEADER_BYTES);
+    for (size_t i = 0; i < writes->all.len; i++) {
+        const Written *written = writes->all.at[i];
+        record_append(out, &(Record){.type = RECORD_PUBLISH,
+                                     .group = stream->group.id,
+                                     .time_ns = time_ns,
+                                     .subject = written->subject,
+                                     .headers = written->draft->headers,
+                                     .payload = written->draft->payload});
+    }
+}

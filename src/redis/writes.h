@@ -1,0 +1,56 @@
+/* Writes: the last message that a round has for each subject that it has changed. The writes of
+ * the current unit are kept or dropped together. Zeroed, it is empty. */
+#pragma once
+
+#include "base/arena.h"
+#include "base/map.h"
+#include "base/vec.h"
+#include "stream/message/stream_read.h"
+
+typedef struct Draft {
+    Slice headers, payload;
+    uint64_t bytes; /* as limits count it */
+    bool is_marker;
+    char text[];
+} Draft;
+
+typedef struct Written {
+    Slice subject;
+    Draft *draft;
+    Draft *earlier; /* An earlier unit wrote it, and the current unit has replaced it. */
+    bool is_of_unit;
+    /* These two are set when it is counted. */
+    bool has_messages;
+    uint64_t replaced_bytes; /* The stream will remove so much for it. */
+} Written;
+
+typedef struct Writes {
+    Arena *arena;
+    Map by_subject;
+    VEC(Written *) all; /* in the order of their first writes */
+    VEC(Written *) of_unit;
+    uint64_t bytes, unit_bytes; /* of the drafts */
+    /* The first so many are counted, and these are their sums. */
+    size_t counted;
+    uint64_t replaced_bytes, replaced_messages;
+} Writes;
+
+void writes_clear(Writes *writes);
+void writes_done(Writes *writes);
+
+static inline Written *writes_find(const Writes *writes, Slice subject) {
+    return writes->all.len ? map_get(&writes->by_subject, subject) : NULL;
+}
+
+/* This copies the message, which may borrow from the draft that it replaces. */
+void writes_put(Writes *writes, const Stream *stream, const Record *message, bool is_marker);
+void writes_keep_unit(Writes *writes);
+void writes_drop_unit(Writes *writes);
+
+/* This counts the next write. It looks at the index, so it belongs in a try (index_try.h). */
+void writes_count_next(Writes *writes, Stream *stream);
+/* All writes are counted. A delete never counts as growth, even if its marker is the larger. */
+bool writes_unit_grows(const Writes *writes);
+
+/* This appends the payload of the round's entry. */
+void writes_append_messages(const Writes *writes, const Stream *stream, int64_t time_ns, Buf *out);

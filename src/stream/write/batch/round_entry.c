@@ -1,0 +1,37 @@
+#include "stream/write/batch/round_entry.h"
+
+#include "store/format/delete_flag.h"
+#include "stream/write/batch/stream_batch.h"
+#include "stream/write/object/write_receipts.h"
+
+void round_entry_propose(Stream *stream, const Record *draft, RoundProposal *proposal) {
+    ASSERT(stream->group.in_flight == stream->group.held);
+    stream_note_flight(stream, draft);
+    journal_append_past_pause(stream->js->journal, &stream->group, draft,
+                              &(ProposalContext){.kind = PROPOSED_ROUND, .pointer = proposal},
+                              record_is_delete(draft));
+}
+
+void round_entry_apply(Stream *stream, const Entry *entry) {
+    const Record *record = entry->record;
+    RoundProposal *proposal = entry->context ? entry->context->pointer : NULL;
+    LogPosition place;
+    Record member;
+
+    if (proposal) {
+        ASSERT(proposal->next_seq == stream_next_seq(stream));
+        stream_note_completed(stream, record);
+    }
+    (void)stream_outcome_settle(stream, record, true);
+    for (size_t at = 0; batch_next_member(record, entry->place, &at, &member, &place);)
+        stream_store_member(stream, &member, place, entry->owner, proposal != NULL);
+    write_receipts_apply(stream, record->headers, record->time_ns);
+    if (proposal)
+        proposal->applied(proposal);
+}
+
+void round_entry_refused(Stream *stream, const Record *record, RoundProposal *proposal,
+                         Status why) {
+    stream_note_completed(stream, record);
+    proposal->refused(proposal, why, stream_refusal_may_count(stream, record, why));
+}
