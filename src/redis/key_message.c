@@ -3,12 +3,12 @@
 #include "base/arith.h"
 #include "io/clock.h"
 #include "proto/headers.h"
+#include "proto/redis/redis_key.h"
 #include "stream/consumer/consumer_stream.h"
 #include "stream/write/expired.h"
 #include "stream/write/stream_author.h"
 
 #define TYPE_HEADER     LIT("HW-Type")
-#define EXPIRES_HEADER  LIT("HW-Expires")
 #define REVISION_HEADER LIT("HW-Revision")
 #define TTL_HEADER      LIT("Nats-TTL")
 
@@ -20,7 +20,7 @@ static const int64_t TTL_MS_MAX = (int64_t)100 * 365 * 24 * 3600 * MS_PER_S;
 static void read_header(KeyMessage *key, Slice name, Slice text) {
     int64_t expires_ms;
 
-    if (slice_equal(name, EXPIRES_HEADER) && slice_parse_i64(text, &expires_ms) == OK &&
+    if (slice_equal(name, REDIS_EXPIRES_HEADER) && slice_parse_i64(text, &expires_ms) == OK &&
         expires_ms > 0)
         key->value.expires_ms = expires_ms;
     else if (slice_equal(name, TYPE_HEADER) && !slice_equal(text, LIT("string")))
@@ -76,7 +76,7 @@ static void write_marker(Buf *out, const StreamConfig *config) {
 static void write_expiry(Buf *out, int64_t expires_ms, int64_t time_ns) {
     const int64_t ttl_ms = expires_ms - time_ns / NS_PER_MS;
 
-    header_append_u64(out, EXPIRES_HEADER, expires_ms);
+    header_append_u64(out, REDIS_EXPIRES_HEADER, expires_ms);
     if (ttl_ms <= TTL_MS_MAX)
         header_append_u64(out, TTL_HEADER, ttl_ms > 0 ? (ttl_ms + MS_PER_S - 1) / MS_PER_S : 1);
 }

@@ -6,6 +6,7 @@
 #include "redis/database_private.h"
 #include "stream/message/stream_index.h"
 #include "stream/message/stream_wait.h"
+#include "stream/write/stream_keys.h"
 
 enum {
     /* A message may leave the cache before it is read. After so many tries the unit fails. */
@@ -116,6 +117,12 @@ bool unit_look_up(Unit *unit, void (*lookups)(void *cookie), void *cookie) {
     return !unit_has_failed(unit);
 }
 
+bool unit_wait_for_order(Unit *unit) {
+    while (!unit_has_failed(unit) && !stream_keys_are_ordered(unit_stream(unit), unit->wait))
+        (void)unit_await(unit);
+    return !unit_has_failed(unit);
+}
+
 /* ---- reading ---- */
 
 typedef struct LastMessage {
@@ -171,8 +178,18 @@ static Key key_of(Unit *unit, const StoredMsg *msg) {
     return key;
 }
 
-/* Without needs_message, the result may have only seq and exists. */
-static Key read_key(Unit *unit, Slice subject, bool needs_message) {
+typedef enum Need { NEED_COUNT, NEED_EXISTENCE, NEED_MESSAGE } Need;
+
+static bool index_suffices(const Unit *unit, const LastMessage *last, Need need) {
+    const int64_t age_ns = last->stream->config->max_age_ns;
+    const bool is_young = age_ns <= 0 || unit->now_ns + NS_PER_MS - last->slot.time_ns < age_ns;
+
+    return need == NEED_COUNT ||
+           (need == NEED_EXISTENCE && is_young && !(last->slot.size & MSG_HAS_TTL));
+}
+
+/* Without NEED_MESSAGE, the result may have only seq and exists. */
+static Key read_key(Unit *unit, Slice subject, Need need) {
     LastMessage last = {.stream = unit_stream(unit), .subject = subject};
 
     unit_count_work(unit, 1);
@@ -187,18 +204,22 @@ static Key read_key(Unit *unit, Slice subject, bool needs_message) {
         return (Key){0};
     if (last.slot.is_tombstone)
         return (Key){.seq = last.seq};
-    if (!needs_message && !(last.slot.size & MSG_HAS_TTL) && last.stream->config->max_age_ns <= 0)
+    if (index_suffices(unit, &last, need))
         return (Key){.seq = last.seq, .exists = true};
     unit->work_us += (last.slot.size & MSG_LEN_MASK) / BYTES_PER_US;
     return fetch(unit, last.seq) ? key_of(unit, &unit->read) : (Key){0};
 }
 
 Key unit_read(Unit *unit, Slice subject) {
-    return read_key(unit, subject, true);
+    return read_key(unit, subject, NEED_MESSAGE);
 }
 
 bool unit_has_subject(Unit *unit, Slice subject) {
-    return read_key(unit, subject, false).exists;
+    return read_key(unit, subject, NEED_EXISTENCE).exists;
+}
+
+bool unit_counts_subject(Unit *unit, Slice subject) {
+    return read_key(unit, subject, NEED_COUNT).exists;
 }
 
 Slice unit_subject_of(Unit *unit, Slice key) {

@@ -63,6 +63,11 @@ bool unit_look_up(Unit *unit, void (*lookups)(void *cookie), void *cookie);
 /* This tells whether the key of a subject exists for the unit, as unit_get would. It reads the
  * message only if the index cannot tell, and does not count as a use of the key. */
 bool unit_has_subject(Unit *unit, Slice subject);
+/* This never reads a message, so it is also true for a key that has expired within about the last
+ * second. DBSIZE counts such keys in Redis too. */
+bool unit_counts_subject(Unit *unit, Slice subject);
+/* This waits until the stream has its SubjectOrder. False means that the unit has failed. */
+bool unit_wait_for_order(Unit *unit);
 /* The round has written so many subjects so far, deleted ones included. The stream may lack them.
  * Each is borrowed until the unit ends. */
 size_t unit_written_count(const Unit *unit);

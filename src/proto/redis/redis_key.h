@@ -8,6 +8,9 @@
 
 #include "base/buf.h"
 
+/* It has a key's expiry in Unix milliseconds. The message's Nats-TTL is rounded up from it. */
+#define REDIS_EXPIRES_HEADER LIT("HW-Expires")
+
 void redis_key_encode(Buf *out, Slice key);
 /* False: kv_key is no valid KV key. */
 bool redis_key_decode(Buf *out, Slice kv_key);

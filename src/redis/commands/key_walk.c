@@ -4,14 +4,12 @@
 
 #include "proto/redis/redis_key.h"
 #include "stream/index/subject_order.h"
-#include "stream/write/stream_keys.h"
 
 enum {
     BATCH_BYTES = 32 * 1024, /* A batch ends with the subject that passes this. */
     BYTES_PER_MICROSECOND = 128,
     /* No more of a pattern narrows the walk. */
     LITERAL_BYTES_MAX = 1024,
-    TURN_MICROSECONDS = 1000 * 1000,
 };
 
 /* The encoding of a '=' and of an empty piece depends on what follows, so they are left out of the
@@ -50,6 +48,7 @@ void key_walk_init(KeyWalk *walk, Unit *unit, Slice pattern, Slice after) {
     walk->is_last_batch = !unit_stream(unit);
     buf_append(&walk->subject, after);
     buf_append(&walk->prefix, unit_subject_prefix(unit));
+    walk->key_at = walk->prefix.len;
     encode_prefix(&walk->prefix, redis_pattern_prefix(slice_first(pattern, LITERAL_BYTES_MAX)));
     collect_written(walk);
 }
@@ -60,16 +59,6 @@ void key_walk_done(KeyWalk *walk) {
     buf_done(&walk->prefix);
     buf_done(&walk->batch);
     vec_done(&walk->written);
-}
-
-static bool wait_for_order(Unit *unit) {
-    Wait wait = {0};
-
-    while (!unit_has_failed(unit) && !stream_keys_are_ordered(unit_stream(unit), &wait)) {
-        wait_cancel(&wait);
-        unit_count_work(unit, TURN_MICROSECONDS);
-    }
-    return !unit_has_failed(unit);
 }
 
 /* This leaves the batch empty if the stream has dropped its order meanwhile. */
@@ -97,7 +86,7 @@ static void look_up_batch(void *cookie) {
 
 bool key_walk_has_more(KeyWalk *walk) {
     while (walk->batch_at == walk->batch_len && !walk->is_last_batch)
-        if (!wait_for_order(walk->unit) || !unit_look_up(walk->unit, look_up_batch, walk))
+        if (!unit_wait_for_order(walk->unit) || !unit_look_up(walk->unit, look_up_batch, walk))
             return false;
     return !unit_has_failed(walk->unit) &&
            (walk->batch_at < walk->batch_len || walk->written_at < walk->written.len);
@@ -116,7 +105,7 @@ static Slice take_subject(KeyWalk *walk) {
     return order < 0 ? stored : walk->written.at[walk->written_at++];
 }
 
-bool key_walk_visit(KeyWalk *walk) {
+bool key_walk_step(KeyWalk *walk) {
     Unit *unit = walk->unit;
 
     buf_clear(&walk->subject);
@@ -124,7 +113,10 @@ bool key_walk_visit(KeyWalk *walk) {
     const Slice subject = buf_slice(&walk->subject);
     unit_count_work(unit, 1 + subject.len / BYTES_PER_MICROSECOND);
     buf_clear(&walk->key);
-    return redis_key_decode(&walk->key, slice_from_at(subject, unit_subject_prefix(unit).len)) &&
-           pattern_matches(unit, &walk->pattern, buf_slice(&walk->key)) &&
-           unit_has_subject(unit, subject);
+    return redis_key_decode(&walk->key, slice_from_at(subject, walk->key_at)) &&
+           pattern_matches(unit, &walk->pattern, buf_slice(&walk->key));
+}
+
+bool key_walk_visit(KeyWalk *walk) {
+    return key_walk_step(walk) && unit_has_subject(walk->unit, buf_slice(&walk->subject));
 }

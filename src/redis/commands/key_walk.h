@@ -13,7 +13,8 @@ typedef struct KeyWalk {
     /* The rest is private. */
     Unit *unit;
     Pattern pattern;
-    Buf prefix; /* The subject of each match begins with it. */
+    Buf prefix;    /* The subject of each match begins with it. */
+    size_t key_at; /* The key begins there in a subject. */
     VEC(Slice) written;
     size_t written_at;
     /* These are copies of the stream's next subjects, as the index can change between turns. */
@@ -32,3 +33,5 @@ bool key_walk_has_more(KeyWalk *walk);
 /* This visits the subject that key_walk_has_more has just found. True means that it is a key that
  * exists and matches. */
 bool key_walk_visit(KeyWalk *walk);
+/* This does the same, but does not ask whether the key exists. */
+bool key_walk_step(KeyWalk *walk);

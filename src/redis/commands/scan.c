@@ -56,7 +56,7 @@ void command_dbsize(Unit *unit, RedisArgs) {
 
     key_walk_init(&walk, unit, LIT("*"), (Slice){0});
     while (key_walk_has_more(&walk))
-        count += key_walk_visit(&walk);
+        count += key_walk_step(&walk) && unit_counts_subject(unit, buf_slice(&walk.subject));
     key_walk_done(&walk);
     resp_write_integer(unit_out(unit), count);
 }
