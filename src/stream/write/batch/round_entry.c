@@ -4,8 +4,9 @@
 #include "stream/write/batch/stream_batch.h"
 #include "stream/write/object/write_receipts.h"
 
+/* Notes, refusals and the questions of transactions pass a pause, so they may be in flight. None of
+ * them changes a message. */
 void round_entry_propose(Stream *stream, const Record *draft, RoundProposal *proposal) {
-    ASSERT(stream->group.in_flight == stream->group.held);
     stream_note_flight(stream, draft);
     journal_append_past_pause(stream->js->journal, &stream->group, draft,
                               &(ProposalContext){.kind = PROPOSED_ROUND, .pointer = proposal},
