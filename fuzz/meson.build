@@ -36,6 +36,7 @@ foreach name : [
   'proxy_header_fuzz',
   'record_fuzz',
   'redis_fuzz',
+  'redis_request_fuzz',
   'renaming_fuzz',
   's2_fuzz',
   's3_aws_chunked_fuzz',

@@ -2,6 +2,7 @@
 #include "journal/store_memory.h"
 #include "redis/database_private.h"
 #include "store/format/delete_flag.h"
+#include "stream/index/packed.h"
 
 static Stream *stream_of(const Round *round) {
     return unit_stream(&round->unit);
@@ -113,8 +114,10 @@ static void on_refused(RoundProposal *proposal, Status why, bool may_count) {
 
 static void propose(Round *round) {
     Stream *stream = stream_of(round);
-    Buf messages = {0};
+    Buf headers = {0}, messages = {0};
 
+    packed_write_u64(&headers, 0);
+    buf_append(&headers, buf_slice(&round->receipts));
     writes_append_messages(&round->writes, stream, round->time_ns, &messages);
     for (size_t i = 0; i < round->calls.len; i++)
         object_call_begin_entry(round->calls.at[i].call, stream);
@@ -123,9 +126,10 @@ static void propose(Round *round) {
                         &(Record){.type = RECORD_ROUND,
                                   .flags = round->may_grow ? 0 : RECORD_DELETES,
                                   .time_ns = round->time_ns,
-                                  .headers = buf_slice(&round->receipts),
+                                  .headers = buf_slice(&headers),
                                   .payload = buf_slice(&messages)},
                         &round->proposal);
+    buf_done(&headers);
     buf_done(&messages);
     end_pause(round);
 }

@@ -4,6 +4,7 @@
 #include "stream/consumer/consumer_delta.h"
 #include "stream/index/packed.h"
 #include "stream/message/derived_markers.h"
+#include "stream/write/batch/round_entry.h"
 #include "stream/write/batch/stream_batch.h"
 #include "stream/write/batch/txn_entry.h"
 #include "stream/write/expired.h"
@@ -89,8 +90,9 @@ bool entry_has_blocks(Stream *stream, const Record *record) {
     case RECORD_COPY:
         return has_stored(stream, record);
     case RECORD_BATCH:
-    case RECORD_ROUND:
         return has_members(stream, record);
+    case RECORD_ROUND:
+        return (int)round_entry_has_cleared(stream, record) & (int)has_members(stream, record);
     case RECORD_TXN:
     case RECORD_TXN_PART:
     case RECORD_TXN_PRIVATE:

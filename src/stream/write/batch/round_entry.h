@@ -1,7 +1,7 @@
-/* RECORD_ROUND: the writes of a round of Redis commands (redis/round.h). The leader has decided on
- * them while the stream was paused, so applying the entry checks nothing.
+/* RECORD_ROUND: the writes of a round of Redis commands (redis/database_private.h). The leader has
+ * decided on them while the stream was paused, so applying the entry checks nothing.
  *
- *   headers   receipts with their replies (write_receipts.h)
+ *   headers   count | subjects (len, bytes) that lose their messages first | receipts with replies
  *   payload   the messages, as that of a RECORD_BATCH */
 #pragma once
 
@@ -21,5 +21,7 @@ struct RoundProposal {
  * full disk. */
 void round_entry_propose(Stream *stream, const Record *draft, RoundProposal *proposal);
 
+/* This tries the index for the subjects that the entry clears, as entry_has_blocks does. */
+bool round_entry_has_cleared(Stream *stream, const Record *record);
 void round_entry_apply(Stream *stream, const Entry *entry);
 void round_entry_refused(Stream *stream, const Record *record, RoundProposal *proposal, Status why);
