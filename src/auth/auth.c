@@ -21,7 +21,8 @@ unsigned auth_connection(Slice name) {
                  {"MQTT_WS", AUTH_MQTT_WEBSOCKET},
                  {"IN_PROCESS", AUTH_ELSE},
                  {"INPROCESS", AUTH_ELSE},
-                 {"S3", AUTH_S3}};
+                 {"S3", AUTH_S3},
+                 {"REDIS", AUTH_REDIS}};
     for (size_t i = 0; i < sizeof known / sizeof known[0]; i++)
         if (slice_equal_ignoring_case(name, slice_of_text(known[i].name)))
             return known[i].way;
@@ -41,6 +42,8 @@ static const Login *login_of(const Credentials *credentials, unsigned way) {
         listener = &credentials->listeners[AUTH_LISTENER_MQTT];
     else if (way & AUTH_S3)
         listener = &credentials->listeners[AUTH_LISTENER_S3];
+    else if (way & AUTH_REDIS)
+        listener = &credentials->listeners[AUTH_LISTENER_REDIS];
     bool overrides = listener && (listener->no_auth_user ||
                                   (has_own(listener) && way != AUTH_LEAFNODE_WEBSOCKET));
     return overrides ? listener : &credentials->top;

@@ -31,7 +31,8 @@ typedef enum AuthConnection {
     AUTH_ELSE = 16,
     AUTH_MQTT = 32,
     AUTH_MQTT_WEBSOCKET = 64,
-    AUTH_S3 = 128
+    AUTH_S3 = 128,
+    AUTH_REDIS = 256
 } AuthConnection;
 
 typedef struct Trust Trust;
@@ -63,6 +64,7 @@ typedef enum AuthListener {
     AUTH_LISTENER_WEBSOCKET,
     AUTH_LISTENER_MQTT,
     AUTH_LISTENER_S3,
+    AUTH_LISTENER_REDIS,
     AUTH_LISTENERS
 } AuthListener;
 

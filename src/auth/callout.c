@@ -96,6 +96,8 @@ static void write_client(const CalloutAsk *ask, Arena *arena, Buf *out) {
     json_add_text(out, "kind", is_leafnode ? LIT("Leafnode") : LIT("Client"));
     if (claim->way & (AUTH_MQTT | AUTH_MQTT_WEBSOCKET))
         json_add_text(out, "type", LIT("mqtt"));
+    else if (claim->way & AUTH_REDIS)
+        json_add_text(out, "type", LIT("redis"));
     else if (!is_leafnode)
         json_add_text(out, "type", claim->way == AUTH_WEBSOCKET ? LIT("websocket") : LIT("nats"));
     json_add_text_unless_empty(out, "mqtt_id", ask->mqtt_id);

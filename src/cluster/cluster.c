@@ -304,9 +304,10 @@ void cluster_each_url(const Cluster *cluster, unsigned kind, void (*each)(void *
     for (size_t i = 0; i < main->members.len; i++) {
         const Member *member = main->members.at[i];
         const Gossip *gossip = &member->gossip;
-        const UrlLists urls = {
-            {gossip->client_urls, gossip->websocket_urls, gossip->leafnode_urls},
-            {gossip->client_url_count, gossip->websocket_url_count, gossip->leafnode_url_count}};
+        const UrlLists urls = {{gossip->client_urls, gossip->websocket_urls, gossip->leafnode_urls,
+                                gossip->redis_urls},
+                               {gossip->client_url_count, gossip->websocket_url_count,
+                                gossip->leafnode_url_count, gossip->redis_url_count}};
         if (member->is_leaving || !member->may_have_lanes || gossip->ldm || member->cluster.len)
             continue;
         for (size_t u = 0; u < urls.count[kind]; u++)

@@ -58,7 +58,7 @@ void cluster_start(Cluster *main);
 /* Takes fd, which came to the port of that kind. */
 void cluster_accept(Cluster *main, LinkKind kind, int fd);
 /* "host:port" where clients reach a server: by TCP, by WebSocket; and where leafnodes do. */
-enum { CLIENT_URLS, WEBSOCKET_URLS, LEAFNODE_URLS, URL_KINDS };
+enum { CLIENT_URLS, WEBSOCKET_URLS, LEAFNODE_URLS, REDIS_URLS, URL_KINDS };
 typedef struct UrlLists {
     const Slice *at[URL_KINDS];
     size_t count[URL_KINDS];

@@ -102,6 +102,7 @@ static const JsonField gossip_fields[] = {
     JSON_LIST_ROW(Gossip, client_urls, client_url_count, "client_urls", JSON_STRINGS),
     JSON_LIST_ROW(Gossip, websocket_urls, websocket_url_count, "websocket_urls", JSON_STRINGS),
     JSON_LIST_ROW(Gossip, leafnode_urls, leafnode_url_count, "leafnode_urls", JSON_STRINGS),
+    JSON_LIST_ROW(Gossip, redis_urls, redis_url_count, "redis_urls", JSON_STRINGS),
     JSON_STRUCTS_ROW(Gossip, members, member_count, GossipMember, "members", &member_schema,
                      "[]Member"),
     JSON_STRUCTS_ROW(Gossip, gateways, gateway_count, GossipMember, "gateways", &member_schema,

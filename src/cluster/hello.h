@@ -95,8 +95,8 @@ typedef struct Gossip {
     /* Where its gateway listens, whatever it advertises. No host: on all addresses. */
     Slice gateway_host;
     int64_t gateway_port;
-    Slice *client_urls, *websocket_urls, *leafnode_urls;
-    size_t client_url_count, websocket_url_count, leafnode_url_count;
+    Slice *client_urls, *websocket_urls, *leafnode_urls, *redis_urls;
+    size_t client_url_count, websocket_url_count, leafnode_url_count, redis_url_count;
     /* The servers to which it has a link: of its cluster, and of others. */
     GossipMember *members, *gateways;
     size_t member_count, gateway_count;

@@ -374,6 +374,8 @@ static void tell_all(Task *task) {
                      .websocket_url_count = main->urls.count[WEBSOCKET_URLS],
                      .leafnode_urls = (Slice *)main->urls.at[LEAFNODE_URLS],
                      .leafnode_url_count = main->urls.count[LEAFNODE_URLS],
+                     .redis_urls = (Slice *)main->urls.at[REDIS_URLS],
+                     .redis_url_count = main->urls.count[REDIS_URLS],
                      .members = members,
                      .gateways = gateways};
     Buf json = {0};

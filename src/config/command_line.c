@@ -67,6 +67,7 @@ static const Flag flags[] = {
     IN_OPTIONS("js|jetstream", BOOL, jetstream.is_enabled),
     IN_OPTIONS("sd|store_dir", TEXT, jetstream.store_dir),
     IN_OPTIONS("s3_port", INT, s3.port),
+    IN_OPTIONS("redis_port", INT, redis.port),
     IN_OPTIONS("user", USER, authorization.user),
     IN_OPTIONS("pass", PASSWORD, authorization.password),
     IN_OPTIONS("auth", PASSWORD, authorization.token),
@@ -367,6 +368,7 @@ static const char USAGE[] =
     "    -js, --jetstream                 Enable JetStream functionality\n"
     "    -sd, --store_dir <dir>           Set the storage directory\n"
     "        --s3_port <port>             Serve object buckets by the S3 API (-1 for a free port)\n"
+    "        --redis_port <port>          Serve key-value buckets to Redis clients (likewise)\n"
     "\nAuthorization Options:\n"
     "        --user <user>                User required for connections\n"
     "        --pass <password>            Password required for connections\n"

@@ -61,6 +61,7 @@ static const char *block_of(Slice name) {
                   {"websocket { ... }", options_websocket_table()},
                   {"the file itself, outside of blocks", options_top_table()},
                   {"mqtt { ... }", options_mqtt_table()},
+                  {"redis { ... }", options_redis_table()},
                   {"s3 { ... }", options_s3_table()}};
     for (size_t i = 0; i < sizeof blocks / sizeof blocks[0]; i++)
         if (directive_find(blocks[i].table, name) != NULL)

@@ -121,15 +121,19 @@ DirectiveTable options_top_table(void);
 DirectiveTable options_jetstream_table(void);
 DirectiveTable options_websocket_table(void);
 DirectiveTable options_mqtt_table(void);
+DirectiveTable options_redis_table(void);
 DirectiveTable options_s3_table(void);
 DirectiveTable options_leafnodes_table(void);
 DirectiveTable options_cluster_table(void);
 DirectiveTable options_gateway_table(void);
 
 /* Handlers of the files that are named after the blocks. read_auth_timeout: a double, seconds. */
-DirectiveHandler read_websocket, read_mqtt, read_leafnodes, read_cluster, read_auth_timeout,
-    read_leaf_compression, read_cluster_compression, read_accounts, read_authorization,
-    read_global_mappings, read_mappings, read_permissions;
+DirectiveHandler read_websocket, read_mqtt, read_redis, read_leafnodes, read_cluster,
+    read_auth_timeout, read_leaf_compression, read_cluster_compression, read_accounts,
+    read_authorization, read_global_mappings, read_mappings, read_permissions;
+
+/* This fills in the defaults of the redis block, once the host of clients is known. */
+void options_finish_redis(Options *options);
 
 /* After command_line_apply: what that says of the cluster. ERR_SYNTAX: text in errors. */
 MUST_CHECK Status options_apply_cluster_flags(OptionsReader *reader);

@@ -19,6 +19,7 @@ static const struct {
     {"leafnodes|leaf", BLOCK, "{ port: 7422 }"},
     {"websocket|ws", BLOCK, "{ port: 8080, no_tls: true }"},
     {"mqtt", BLOCK, "{ port: 1883 }"},
+    {"redis", BLOCK, "{ port: 6379 }"},
     {"s3", BLOCK, "{ port: 9000 }"},
     {"backup", BLOCK, "{ to: \"/var/backups/holdwater\" }"},
     {"buckets", LIST, "[photos, { name: config, kind: kv }]"},

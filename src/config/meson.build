@@ -26,6 +26,7 @@ options_sources = files(
   'options_leafnodes.c',
   'options_logins.c',
   'options_mqtt.c',
+  'options_redis.c',
   'options_nkeys.c',
   'options_ocsp.c',
   'options_operator.c',

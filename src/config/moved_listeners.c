@@ -9,7 +9,7 @@ typedef struct ListenerKind {
     unsigned guards;
 } ListenerKind;
 
-enum { LISTENER_KINDS = 8 };
+enum { LISTENER_KINDS = 9 };
 
 static unsigned guards_of(const TlsOptions *tls, bool has_login) {
     return (tls->is_set ? GUARD_TLS : 0u) | (tls->verify ? GUARD_CERTIFICATE : 0u) |
@@ -25,6 +25,7 @@ static void list_listeners(const Options *options, ListenerKind out[LISTENER_KIN
     const AuthorizationOptions *auth = &options->authorization;
     const WebSocketServerOptions *web = &options->websocket;
     const MqttOptions *mqtt = &options->mqtt;
+    const RedisOptions *redis = &options->redis;
     const S3Options *s3 = &options->s3;
     const LeafOptions *leaf = &options->leafnodes;
     const ClusterOptions *cluster = &options->cluster;
@@ -53,6 +54,8 @@ static void list_listeners(const Options *options, ListenerKind out[LISTENER_KIN
     out[7] = (ListenerKind){"monitoring", options->http_host,
                             options->https_port ? options->https_port : options->http_port,
                             options->monitor_token.len ? GUARD_LOGIN : 0u};
+    out[8] = (ListenerKind){"redis", redis->host, redis->port,
+                            guards_of(&redis->tls, has_login(&redis->login, of_clients))};
 }
 
 Status moved_listeners_check(const Options *old, const Options *now, Buf *out_error) {

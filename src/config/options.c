@@ -198,7 +198,8 @@ static void set_timeouts(Options *options) {
     const double default_s = 2;
     TlsOptions *all[] = {&options->tls,         &options->websocket.tls,
                          &options->mqtt.tls,    &options->leafnodes.tls,
-                         &options->cluster.tls, &options->gateway.link.tls};
+                         &options->cluster.tls, &options->gateway.link.tls,
+                         &options->redis.tls};
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++)
         if (all[i]->timeout_s == 0)
             all[i]->timeout_s = default_s;
@@ -243,6 +244,7 @@ static void fill_defaults(Options *options) {
     set_default(&options->lame_duck_duration_ns, 120 * INT64_C(1000000000));
     set_default(&options->lame_duck_grace_ns, 10 * INT64_C(1000000000));
     set_timeouts(options);
+    options_finish_redis(options);
 }
 
 static bool is_plain(Slice secret) {
@@ -258,12 +260,14 @@ static unsigned mapped_ways(const Options *options) {
     unsigned ways = (options->tls.map ? AUTH_STANDARD : 0) | (web->map ? AUTH_WEBSOCKET : 0);
     if (options->mqtt.port != 0 && options->mqtt.tls.map)
         ways |= AUTH_MQTT | AUTH_MQTT_WEBSOCKET;
+    if (options->redis.port != 0 && options->redis.tls.map)
+        ways |= AUTH_REDIS;
     if (options->s3.port != 0 && options->s3.tls.map)
         ways |= AUTH_S3;
     if (leafnodes->port != 0 && leafnodes->tls.map && !has_own_users)
         ways |= AUTH_LEAFNODE | AUTH_LEAFNODE_WEBSOCKET;
     if (options->websocket.port == 0 || !(web->verify || web->map))
-        ways &= AUTH_STANDARD | AUTH_MQTT | AUTH_S3 | AUTH_LEAFNODE;
+        ways &= AUTH_STANDARD | AUTH_MQTT | AUTH_REDIS | AUTH_S3 | AUTH_LEAFNODE;
     return ways;
 }
 
@@ -526,6 +530,7 @@ Status options_check_start(const Options *options, Buf *out_error) {
                options_check_callout(options, out_error) == OK &&
                options_check_websocket(options, out_error) == OK &&
                options_check_mqtt(options, out_error) == OK &&
+               options_check_redis(options, out_error) == OK &&
                options_check_s3(options, out_error) == OK &&
                options_check_leafnodes(options, out_error) == OK &&
                options_check_cluster(options, out_error) == OK &&

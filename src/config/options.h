@@ -134,6 +134,17 @@ typedef struct MqttOptions {
     bool has_memory_consumers, rejects_qos2, downgrades_qos2;
 } MqttOptions;
 
+/* With port 0 there is no Redis port. */
+typedef struct RedisOptions {
+    Slice host, advertise;
+    int64_t port; /* -1 = any */
+    ListenerLogin login;
+    TlsOptions tls;
+    TextList databases; /* These are buckets. */
+    Slice name;         /* Sentinel's clients ask for this service. */
+    bool refuses_scripts;
+} RedisOptions;
+
 /* When store_dir holds the store of nats-server and none of ours. */
 typedef enum TakeoverMode {
     TAKEOVER_WHOLE,   /* taken over; what cannot be read refuses the start */
@@ -307,6 +318,7 @@ typedef struct Options {
     size_t bucket_count;
     WebSocketServerOptions websocket;
     MqttOptions mqtt;
+    RedisOptions redis;
     S3Options s3;
     LeafOptions leafnodes;
     ClusterOptions cluster;
@@ -351,6 +363,7 @@ MUST_CHECK Status options_check_operator(const Options *options, Buf *out_error)
 MUST_CHECK Status options_check_callout(const Options *options, Buf *out_error);
 MUST_CHECK Status options_check_websocket(const Options *options, Buf *out_error);
 MUST_CHECK Status options_check_mqtt(const Options *options, Buf *out_error);
+MUST_CHECK Status options_check_redis(const Options *options, Buf *out_error);
 MUST_CHECK Status options_check_s3(const Options *options, Buf *out_error);
 /* listener: "websocket". */
 MUST_CHECK Status options_check_listener_login(const Options *options, const ListenerLogin *login,

@@ -243,6 +243,7 @@ void options_compare(const Options *old, Options *now, Buf *out_restart, Buf *ou
     compare_table(options_websocket_table(), &old->websocket, &now->websocket, arena, out_restart,
                   out_changed);
     compare_table(options_mqtt_table(), &old->mqtt, &now->mqtt, arena, out_restart, out_changed);
+    compare_table(options_redis_table(), &old->redis, &now->redis, arena, out_restart, out_changed);
     compare_table(options_s3_table(), &old->s3, &now->s3, arena, out_restart, out_changed);
     compare_table(options_leafnodes_table(), &old->leafnodes, &now->leafnodes, arena, out_restart,
                   out_changed);

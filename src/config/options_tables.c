@@ -125,6 +125,7 @@ static const Directive top_rows[] = {
     READ("leafnodes|leaf", read_leafnodes, leafnodes),
     READ("websocket|ws", read_websocket, websocket),
     READ("mqtt", read_mqtt, mqtt),
+    READ("redis", read_redis, redis),
     READ("s3", read_s3, s3),
 };
 

@@ -402,6 +402,7 @@ bool options_tls_at(const Options *options, size_t index, TlsSection *out) {
         {&options->tls, "Client", true},
         {&options->websocket.tls, "Client", true},
         {&options->mqtt.tls, "Client", true},
+        {&options->redis.tls, "Client", true},
         {&options->s3.tls, "Client", true},
         {&options->leafnodes.tls, "Leafnode", true},
         {&options->cluster.tls, "Router", true},

@@ -256,7 +256,7 @@ void conns_relieve(WorkerLoop *loop) {
 
 /* Names. */
 
-Status conn_peer(const Conn *conn, char *out_ip, uint16_t *out_port) {
+static Status name_end(const Conn *conn, bool is_local, char *out_ip, uint16_t *out_port) {
     union {
         struct sockaddr any;
         struct sockaddr_in v4;
@@ -264,7 +264,8 @@ Status conn_peer(const Conn *conn, char *out_ip, uint16_t *out_port) {
         struct sockaddr_storage storage;
     } address;
     socklen_t len = sizeof address;
-    if (getpeername(conn->watch.fd, &address.any, &len) != 0)
+    if ((is_local ? getsockname(conn->watch.fd, &address.any, &len)
+                  : getpeername(conn->watch.fd, &address.any, &len)) != 0)
         return ERR_IO;
 
     const void *bytes;
@@ -283,6 +284,14 @@ Status conn_peer(const Conn *conn, char *out_ip, uint16_t *out_port) {
         return ERR_IO;
     }
     return inet_ntop(family, bytes, out_ip, INET6_ADDRSTRLEN) ? OK : ERR_IO;
+}
+
+Status conn_peer(const Conn *conn, char *out_ip, uint16_t *out_port) {
+    return name_end(conn, false, out_ip, out_port);
+}
+
+Status conn_local(const Conn *conn, char *out_ip, uint16_t *out_port) {
+    return name_end(conn, true, out_ip, out_port);
 }
 
 const char *conn_end_text(ConnEnd end, const char *own_reason) {

@@ -147,6 +147,8 @@ static inline bool conn_is_flush_due(const Conn *conn) {
 /* The outbox is not flushed in this turn. It goes with the next output, or after the release. */
 void conn_hold_output(Conn *conn);
 void conn_release_output(Conn *conn);
+/* The peer is still sending, and may read only after that. Its write deadline begins again. */
+void conn_renew_write_deadline(Conn *conn);
 
 /* Tells how many bytes, counted from the first unused one, the next complete thing needs, so that
  * large payloads are read straight into place. */
@@ -198,6 +200,8 @@ static inline bool conn_is_hung_up(const Conn *conn) {
 
 /* "127.0.0.1" and its port. ERR_IO when the OS does not tell. out_ip has 46 bytes. */
 MUST_CHECK Status conn_peer(const Conn *conn, char *out_ip, uint16_t *out_port);
+/* This gives the address that the peer has reached, in the same way. */
+MUST_CHECK Status conn_local(const Conn *conn, char *out_ip, uint16_t *out_port);
 
 /* Without a loop (after workers_join): frees what conn holds and closes its socket. No on_closed.
  */

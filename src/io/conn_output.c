@@ -165,6 +165,11 @@ static void set_deadline(Conn *conn) {
     timer_set(conn->home, &conn->write_timer, conn->home->now_ns + conn->write_deadline_ns);
 }
 
+void conn_renew_write_deadline(Conn *conn) {
+    if (conn->blocked_since_ns != 0)
+        set_deadline(conn);
+}
+
 static void set_blocked(Conn *conn, size_t written) {
     WorkerLoop *loop = conn->home->loop;
     list_remove(&conn->flush_link);

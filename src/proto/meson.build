@@ -35,6 +35,7 @@ proto_sources = files(
   'proxy_header.c',
   'redis/redis_command.c',
   'redis/redis_key.c',
+  'redis/resp_parse.c',
   'redis/resp_write.c',
   'renaming.c',
   's2.c',

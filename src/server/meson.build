@@ -3,7 +3,7 @@
 # system/: The system account: its events and services, /varz and /accountz.
 # ocsp/: OCSP: staples, and the certificates of peers.
 
-server_deps = [command_dep, takeover_dep, backup_dep, client_dep, leafnode_dep, cluster_dep, http_dep, mqtt_dep, s3_dep, websocket_dep, options_dep]
+server_deps = [command_dep, takeover_dep, backup_dep, client_dep, leafnode_dep, cluster_dep, http_dep, mqtt_dep, redis_port_dep, s3_dep, websocket_dep, options_dep]
 
 # Parts of the server that stand alone.
 foreach path : ['resolver/account_book', 'log_sink']
@@ -37,6 +37,7 @@ server_sources = files(
   'server_mqtt.c',
   'server_protocols.c',
   'server_rearrange.c',
+  'server_redis.c',
   'server_rejoin.c',
   'server_reload.c',
   'server_s3.c',

@@ -251,6 +251,7 @@ static void stop(Server *server) {
         clients_free(server->all[i]->clients);
     }
     mqtt_listener_free(server->mqtt);
+    redis_port_free(server->redis);
     account_ask_free(server->directory_facts.ask);
     for (unsigned i = 0; server->all != NULL && i < server->main->count; i++)
         if (server->all[i]->bus != NULL)

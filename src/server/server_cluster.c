@@ -36,6 +36,7 @@ static void on_accept_gateway(Listener *listener, int fd) {
 
 static void tell_clients(Server *server) {
     bool is_renamed = !slice_equal(server->client_options.cluster, server->facts.cluster);
+    server_tell_redis(server);
     if (server->is_stopping || (!server_gather_urls(server) && !is_renamed))
         return;
     Arena *arena = arena_new();

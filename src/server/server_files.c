@@ -78,6 +78,12 @@ static void append_ports(Buf *out, const Server *server) {
                    listener_host(s3_port_listener(server->s3)), server->varz.s3_port);
         buf_append_lit(out, "\"]");
     }
+    if (server->redis_listener != NULL) {
+        buf_append_lit(out, ",\"redis\":[\"");
+        append_url(out, options->redis.tls.is_set ? "rediss" : "redis",
+                   listener_host(server->redis_listener), server->facts.redis_port);
+        buf_append_lit(out, "\"]");
+    }
     if (server->leaf_listener != NULL) {
         buf_append_lit(out, ",\"leafnodes\":[\"");
         append_url(out, options->leafnodes.tls.is_set ? "tls" : "nats",

@@ -7,6 +7,7 @@
 #include "front/client/clients.h"
 #include "front/http/http_server.h"
 #include "front/mqtt/mqtt_listener.h"
+#include "front/redis/redis_port.h"
 #include "front/s3/s3_port.h"
 #include "front/websocket/websocket_listener.h"
 #include "io/listener.h"
@@ -57,6 +58,8 @@ struct Server {
     WebSocketListener *websocket; /* NULL: none */
     MqttListener *mqtt;           /* NULL: none */
     Listener *mqtt_listener;      /* NULL: none */
+    RedisPort *redis;             /* NULL: none */
+    Listener *redis_listener;     /* NULL: none */
     S3Port *s3;                   /* NULL: none */
     Listener *leaf_listener;      /* NULL: none */
     LeafFacts leaf_facts;
@@ -254,6 +257,16 @@ void server_accept_mqtt(Server *server, int fd, ConnCodec *codec);
 /* By a reload, once the options are the server's. */
 void server_configure_mqtt(Server *server, const Reloaded *reloaded);
 void server_close_mqtt_listener(Server *server);
+
+/* These three do the same for Redis clients. */
+MUST_CHECK Status server_open_redis(Server *server);
+void server_configure_redis(Server *server, const Reloaded *reloaded);
+void server_close_redis_listener(Server *server);
+/* This tells the Redis port its settings, and the addresses of the cluster's other Redis ports. */
+void server_tell_redis(Server *server);
+/* The address of this server's Redis port for clients, in arena. Its host is empty if any address
+ * of the machine will do. */
+RedisAddress server_redis_address(const Server *server, Arena *arena);
 
 /* These three do for S3 what those above do for MQTT. */
 MUST_CHECK Status server_open_s3(Server *server);

@@ -213,6 +213,7 @@ static void keep_ports(const Server *server, Options *now) {
         keep_port(&now->http_port, old->http_port, server->varz.http_port);
     keep_port(&now->websocket.port, old->websocket.port, server->facts.websocket_port);
     keep_port(&now->mqtt.port, old->mqtt.port, server->facts.mqtt_port);
+    keep_port(&now->redis.port, old->redis.port, server->facts.redis_port);
     keep_port(&now->s3.port, old->s3.port, server->varz.s3_port);
     keep_port(&now->leafnodes.port, old->leafnodes.port, server->facts.leaf_port);
     keep_port(&now->cluster.port, old->cluster.port, server->facts.cluster_port);

@@ -51,10 +51,22 @@ static void add_listener(UrlList *list, Slice host, uint16_t port, Slice adverti
     }
 }
 
+/* Sentinel's clients count each address as a server, so there is only one. */
+static void add_redis(const Server *server, UrlList *list) {
+    const RedisAddress own = server_redis_address(server, list->arena);
+    const size_t before = list->urls.len;
+
+    add_listener(list, own.host.len ? own.host : LIT("0.0.0.0"), own.port, (Slice){0});
+    if (list->urls.len > before)
+        list->urls.len = before + 1;
+}
+
 static void add_own(const Server *server, unsigned kind, UrlList *list) {
     const Options *options = server->options;
     if (kind == CLIENT_URLS)
         add_listener(list, options->host, server->facts.port, options->client_advertise);
+    else if (kind == REDIS_URLS)
+        add_redis(server, list);
     else if (kind == LEAFNODE_URLS)
         add_listener(list, options->leafnodes.host, server->facts.leaf_port,
                      options->leafnodes.advertise);

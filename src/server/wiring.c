@@ -82,6 +82,9 @@ void wiring_client_options(const Options *options, const ServerFacts *facts, Are
     out->is_tls_optional =
         options->allow_non_tls && (!out->is_tls_first || out->tls_fallback_ns != 0);
     wire_mqtt(&options->mqtt, facts, out);
+    out->tls[LISTENER_REDIS] = client_tls(&options->redis.tls);
+    out->listener_auth_timeout_ns[LISTENER_REDIS] =
+        (uint64_t)(options->redis.login.timeout_s * NS_PER_S);
     out->server_id = facts->id;
     out->keys = facts->keys;
     out->server_name = facts->name;
@@ -132,6 +135,8 @@ void wiring_auth_options(const Options *options, AuthOptions *out) {
         out->listeners[AUTH_LISTENER_WEBSOCKET] = options->websocket.login;
     if (options->mqtt.port != 0)
         out->listeners[AUTH_LISTENER_MQTT] = options->mqtt.login;
+    if (options->redis.port != 0)
+        out->listeners[AUTH_LISTENER_REDIS] = options->redis.login;
     if (options->s3.port != 0) {
         out->listeners[AUTH_LISTENER_S3].no_auth_user = options->s3.no_auth_user;
         out->access_keys = options->s3.keys;

@@ -14,6 +14,7 @@ typedef struct ServerFacts {
     Slice id, name;
     Slice cluster; /* empty = none */
     uint16_t port, websocket_port, mqtt_port, leaf_port, cluster_port, gateway_port; /* as bound */
+    uint16_t redis_port;                                                             /* likewise */
     UrlLists urls; /* of all servers of the cluster */
 } ServerFacts;
 

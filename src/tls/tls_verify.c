@@ -61,6 +61,26 @@ bool tls_context_has_host(const TlsContext *context, Slice host) {
     return false;
 }
 
+Slice tls_context_first_host(const TlsContext *context, Arena *arena) {
+    Slice host = {0};
+
+    for (size_t i = 0; i < context->identity_count; i++) {
+        GENERAL_NAMES *all =
+            X509_get_ext_d2i(context->identities[i].cert, NID_subject_alt_name, NULL, NULL);
+        for (int n = 0; n < sk_GENERAL_NAME_num(all); n++) {
+            const GENERAL_NAME *one = sk_GENERAL_NAME_value(all, n);
+            if (one->type != GEN_DNS || (host.len && !slice_equal(host, LIT("localhost"))))
+                continue;
+            const Slice name = slice_from(ASN1_STRING_get0_data(one->d.dNSName),
+                                          (size_t)ASN1_STRING_length(one->d.dNSName));
+            if (is_host_name(name))
+                host = arena_copy(arena, name);
+        }
+        GENERAL_NAMES_free(all);
+    }
+    return host;
+}
+
 static bool is_of_client(X509_STORE_CTX *chain) {
     return SSL_is_server(X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx()));
 }

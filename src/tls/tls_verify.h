@@ -4,6 +4,7 @@
 
 #include <openssl/types.h>
 
+#include "base/arena.h"
 #include "base/slice.h"
 
 /* host: a name, with or without a last dot, or an address. Only subjectAltName counts. A wildcard
@@ -13,6 +14,9 @@ bool tls_cert_has_host(X509 *cert, Slice host);
 struct TlsContext;
 /* This asks that of any of the context's own certificates. */
 bool tls_context_has_host(const struct TlsContext *context, Slice host);
+/* This gives the first DNS name of those certificates that is no wildcard, in arena. It prefers any
+ * other to "localhost". It is empty if there is none. */
+Slice tls_context_first_host(const struct TlsContext *context, Arena *arena);
 
 /* In place of X509_verify_cert during a handshake. A server's certificate must also have one of
  * hosts, between which are zero bytes. False: chain has the error. */

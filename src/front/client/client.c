@@ -20,6 +20,14 @@ static Client *client_of(Conn *conn) {
     return CONTAINER_OF(conn, Client, conn);
 }
 
+static void on_input_end(Conn *conn) {
+    client_of(conn)->dialect->ops->on_input_end(client_of(conn));
+}
+
+static const ConnOps HALF_CLOSING_OPS = {client_on_data, on_drained,          on_closed,
+                                         on_hung_up,     client_on_handshake, on_output_dropped,
+                                         on_input_end};
+
 void client_set_peer(Client *client, const char *ip, uint16_t port) {
     mem_free(client->texts);
     client->ip_len = (uint16_t)strlen(ip);
@@ -37,8 +45,9 @@ static void remember_peer(Client *client) {
 bool client_settle(Client *client, Clients *clients, int fd, ConnCodec *codec) {
     const PortOps *ops = client->dialect ? &client->dialect->ops->port : &CLIENT_PORT_OPS;
     Worker *home = clients->home;
+    const bool half_closes = client->dialect && client->dialect->ops->on_input_end;
 
-    if (conn_open(&client->conn, home, fd, &CONN_OPS) != OK) {
+    if (conn_open(&client->conn, home, fd, half_closes ? &HALF_CLOSING_OPS : &CONN_OPS) != OK) {
         client_free(client);
         conn_codec_free(codec);
         closed_client_send_gone(clients);

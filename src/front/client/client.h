@@ -24,6 +24,13 @@ uint64_t client_payload_max(const Client *client);
 
 /* Logs in with the JSON of a CONNECT. */
 void client_connect(Client *client, Slice json);
+/* This logs in with a password, which is also tried as a token and as a JWT. token is empty unless
+ * it differs. Without any of the three, the client asks to be let in as it is. */
+void client_log_in(Client *client, Slice user, Slice password, Slice token);
+/* The client loses its user and subscriptions, and has the usual time to log in again. */
+void client_log_out(Client *client);
+/* This copies what monitoring shows of a client that has logged in. */
+void client_set_names(Client *client, Slice name, Slice lang, Slice version);
 /* Before it logs in, with no output pending. There on_data gets the input again that is not used.
  */
 void client_move(Client *client, Worker *to);

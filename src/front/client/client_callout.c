@@ -19,7 +19,10 @@ void client_finish_callout(Client *client) {
         client_log_refusal(client, buf_text(&why));
         client_report_refusal(client, CLOSE_AUTH_FAILURE, callout_call_account(client->callout),
                               buf_text(&why));
-        client_close(client, CLOSE_AUTH_FAILURE, "Authorization Violation");
+        callout_call_free(client->callout);
+        client->callout = NULL;
+        conn_resume_reading(&client->conn, PAUSE_LOGIN);
+        client_end_login(client, CLOSE_AUTH_FAILURE);
     }
     buf_done(&why);
 }

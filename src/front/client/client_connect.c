@@ -7,7 +7,7 @@
 #include "proto/json.h"
 #include "proto/nkey.h"
 
-enum { PROTOCOL_INVALID = 255 };
+enum { PROTOCOL_INVALID = 255, GLOBAL_ACCOUNT = 0 };
 
 typedef struct ConnectArgs {
     bool verbose, pedantic, echo, headers, no_responders, new_account;
@@ -41,6 +41,7 @@ static void authenticate(Client *client, Slice json, const AuthClaim *claim);
 static void ask_for_hash(Client *client, const AuthClaim *claim, Slice hash, Slice secret);
 static void announce(Client *client);
 static void finish_connect(Client *client);
+static void refuse_login(Client *client, CloseReason reason);
 
 /* Who it says it is. */
 static Slice claimed_name(const ConnectArgs *args) {
@@ -72,6 +73,10 @@ static void remember_texts(Client *client, const ConnectArgs *args) {
     client->lang_len = (uint16_t)lang.len;
     client->version_len = (uint16_t)version.len;
     client->claim_len = (uint16_t)claim.len;
+}
+
+void client_set_names(Client *client, Slice name, Slice lang, Slice version) {
+    remember_texts(client, &(ConnectArgs){.name = name, .lang = lang, .version = version});
 }
 
 static void fill_from_cookies(ConnectArgs *args, const ClientCookies *cookies) {
@@ -129,6 +134,8 @@ void client_connect(Client *client, Slice json) {
         client->rtt_ns = now_ns > client->start_ns ? now_ns - client->start_ns : 1;
     if (client->dialect && client->dialect->password.len)
         args.pass = args.auth_token = client->dialect->password;
+    if (client->dialect && client->dialect->token.len)
+        args.auth_token = client->dialect->token;
     if (client->cookies)
         fill_from_cookies(&args, client->cookies);
     remember_texts(client, &args);
@@ -149,7 +156,7 @@ void client_connect(Client *client, Slice json) {
                        .way = client_way(client),
                        .arena = clients->home->turn};
     if (!remember_proxy(client, args.proxy_sig, &claim))
-        client_refuse_for(client, CLOSE_PROXY_NOT_TRUSTED);
+        refuse_login(client, CLOSE_PROXY_NOT_TRUSTED);
     else if (key_login_is_claimed(clients, claim.user))
         key_login_connect(client, json, &claim);
     else if (client_map_certificate(client, &claim))
@@ -189,7 +196,7 @@ static void authenticate(Client *client, Slice json, const AuthClaim *claim) {
         break;
     case AUTH_PROXY_REQUIRED:
         CLIENT_LOG(client, LOG_ERROR, "proxy connection required");
-        client_refuse_for(client, CLOSE_PROXY_REQUIRED);
+        refuse_login(client, CLOSE_PROXY_REQUIRED);
         break;
     case AUTH_ASK_ACCOUNT:
     case AUTH_ASK_CALLOUT:
@@ -229,13 +236,23 @@ void client_report_refusal(Client *client, CloseReason reason, size_t account, c
 }
 
 void client_refuse_for(Client *client, CloseReason reason) {
-    enum { GLOBAL_ACCOUNT = 0 };
     client_report_refusal(client, reason, GLOBAL_ACCOUNT, close_reason_text(reason));
     client_close(client, reason, "Authorization Violation");
 }
 
+void client_end_login(Client *client, CloseReason reason) {
+    const ClientDialect *dialect = client->dialect;
+    if (!dialect || !dialect->ops->on_refusal || !dialect->ops->on_refusal(client))
+        client_close(client, reason, "Authorization Violation");
+}
+
+static void refuse_login(Client *client, CloseReason reason) {
+    client_report_refusal(client, reason, GLOBAL_ACCOUNT, close_reason_text(reason));
+    client_end_login(client, reason);
+}
+
 void client_refuse(Client *client) {
-    client_refuse_for(client, CLOSE_AUTH_FAILURE);
+    refuse_login(client, CLOSE_AUTH_FAILURE);
 }
 
 static void on_hash_checked(void *asker, const HashQuestion *question, bool matches) {

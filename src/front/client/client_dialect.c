@@ -1,5 +1,7 @@
-/* The functions of client.h that only a dialect (MQTT) calls. */
+/* The functions of client.h that only a dialect calls. */
 #include "front/client/client_private.h"
+#include "proto/json_members.h"
+#include "proto/subject.h"
 
 Conn *client_conn(Client *client) {
     return &client->conn;
@@ -27,6 +29,39 @@ Account *client_account(const Client *client) {
 
 uint64_t client_payload_max(const Client *client) {
     return client->payload_max;
+}
+
+static bool looks_like_jwt(Slice text) {
+    return slice_starts_with(text, LIT("eyJ")) && subject_token_count(text) == 3;
+}
+
+/* An auth callout sees this JSON. */
+void client_log_in(Client *client, Slice user, Slice password, Slice token) {
+    Buf json = {0};
+
+    buf_append_lit(&json, "{\"verbose\":false");
+    json_add_text_unless_empty(&json, "user", user);
+    json_add_text_unless_empty(&json, "pass", password);
+    json_add_text_unless_empty(&json, "auth_token", token.len ? token : password);
+    if (looks_like_jwt(password))
+        json_add_text(&json, "jwt", password);
+    buf_append_char(&json, '}');
+    client->dialect->password = password;
+    client->dialect->token = token;
+    client_connect(client, buf_slice(&json));
+    client->dialect->password = client->dialect->token = (Slice){0};
+    explicit_bzero(json.ptr, json.len);
+    buf_done(&json);
+}
+
+void client_log_out(Client *client) {
+    client_forget_recheck(client);
+    client_remove_subs(client);
+    client_unbind(client);
+    client->is_announced = false;
+    timer_cancel(client->conn.home, &client->timer);
+    timer_init(&client->timer, client_on_timer);
+    client_start_timer(client);
 }
 
 bool client_has_room_for_subs(const Client *client, size_t count) {

@@ -19,6 +19,7 @@ typedef enum ClientListener {
     LISTENER_NATS,
     LISTENER_WEBSOCKET,
     LISTENER_MQTT,
+    LISTENER_REDIS,
     LISTENER_COUNT
 } ClientListener;
 

@@ -76,6 +76,9 @@ void client_on_timer(Timer *timer) {
         return;
     }
     if (!client->user) {
+        const DialectOps *ops = client->dialect ? client->dialect->ops : NULL;
+        if (ops && ops->on_login_due && ops->on_login_due(client))
+            return;
         CLIENT_LOG(client, LOG_DEBUG_LEVEL, "Authorization Timeout");
         client_close(client, CLOSE_AUTH_TIMEOUT, "Authentication Timeout");
         return;

@@ -246,7 +246,11 @@ void client_unbind(Client *client);
 /* After a reload: user is the same one in the new Credentials. */
 void client_rebind(Client *client, const AuthUser *user);
 void client_apply_limits(Client *client);
+/* This refuses the login that is under way. */
 void client_refuse(Client *client);
+/* This does so without the advisories. It closes the client, unless its dialect keeps it open. */
+void client_end_login(Client *client, CloseReason reason);
+/* This closes the client in any case. */
 void client_refuse_for(Client *client, CloseReason reason);
 /* Only sends the advisories of a refusal; see ClientsEvents. */
 void client_report_refusal(Client *client, CloseReason reason, size_t account, const char *why);

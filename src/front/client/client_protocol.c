@@ -40,3 +40,11 @@ const ClientProtocol CLIENT_MQTT_WEBSOCKET = {
     .anonymous_timeout_ns = MQTT_CONNECT_WAIT_NS,
     .has_mqtt_id = true,
 };
+
+const ClientProtocol CLIENT_REDIS = {
+    .type = "redis",
+    .id_name = "redis_id",
+    .way = AUTH_REDIS,
+    .listener = LISTENER_REDIS,
+    .login = LISTENER_REDIS,
+};

@@ -15,4 +15,5 @@ typedef struct ClientProtocol {
     bool has_mqtt_id;
 } ClientProtocol;
 
-extern const ClientProtocol CLIENT_NATS, CLIENT_WEBSOCKET, CLIENT_MQTT, CLIENT_MQTT_WEBSOCKET;
+extern const ClientProtocol CLIENT_NATS, CLIENT_WEBSOCKET, CLIENT_MQTT, CLIENT_MQTT_WEBSOCKET,
+    CLIENT_REDIS;

@@ -98,7 +98,7 @@ typedef struct ClientInfo {
     uint64_t in_msgs, out_msgs, in_bytes, out_bytes, stalls;
     uint64_t subscriptions;
     Slice name, lang, version;
-    const char *type; /* static: "nats", "websocket", "mqtt" or "s3" */
+    const char *type; /* static: "nats", "websocket", "mqtt", "redis" or "s3" */
     Slice mqtt_id;
     TlsSession tls; /* version NULL: without */
     bool is_tls_first;

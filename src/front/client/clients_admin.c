@@ -55,7 +55,7 @@ static void close_for_loss(Client *client, Status why) {
     else if (why == ERR_EXISTS) /* without an error, which would keep it from coming back */
         client_close(client, CLOSE_AUTH_FAILURE, NULL);
     else
-        client_refuse(client);
+        client_refuse_for(client, CLOSE_AUTH_FAILURE);
 }
 
 static bool have_same_permissions(const AuthUser *a, const AuthUser *b) {

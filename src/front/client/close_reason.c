@@ -26,6 +26,8 @@ static const char *const TEXTS[] = {
     [CLOSE_REVOKED] = "Credentials Revoked",
     [CLOSE_PROXY_NOT_TRUSTED] = "Proxy Not Trusted",
     [CLOSE_PROXY_REQUIRED] = "Proxy Required",
+    [CLOSE_NO_ANSWER] = "No Answer From Leader",
+    [CLOSE_NO_MEMORY] = "Out Of Memory",
     [CLOSE_DUPLICATE_ID] = "Duplicate Client ID",
 };
 

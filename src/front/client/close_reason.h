@@ -28,6 +28,8 @@ typedef enum CloseReason {
     CLOSE_PROXY_NOT_TRUSTED,
     CLOSE_PROXY_REQUIRED,
     CLOSE_DUPLICATE_ID,
+    CLOSE_NO_ANSWER,
+    CLOSE_NO_MEMORY,
 } CloseReason;
 
 /* "Client Closed"; never NULL. */

@@ -26,6 +26,15 @@ typedef struct DialectOps {
      */
     void (*on_close)(Client *client, CloseReason reason);
     void (*free)(ClientDialect *dialect);
+
+    /* The rest may be NULL, and then the client is closed instead. */
+
+    /* A login has failed. True: the client stays open, with the user that it had before. */
+    bool (*on_refusal)(Client *client);
+    /* The time for a login is over. True: the dialect has begun one. */
+    bool (*on_login_due)(Client *client);
+    /* As ConnOps.on_input_end. */
+    void (*on_input_end)(Client *client);
 } DialectOps;
 
 struct ClientDialect {
@@ -33,4 +42,6 @@ struct ClientDialect {
     Slice id; /* the client ID; empty before CONNECT */
     /* During client_connect: password and token as bytes, of which JSON keeps only UTF-8. */
     Slice password;
+    Slice token;       /* It is empty unless the token differs from the password. */
+    uint64_t login_ns; /* Its last login began then. 0 stands for the start of the connection. */
 };

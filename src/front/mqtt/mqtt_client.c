@@ -9,8 +9,6 @@
 #include "front/mqtt/subscribe.h"
 #include "front/mqtt/subscriptions.h"
 #include "proto/json.h"
-#include "proto/json_members.h"
-#include "proto/subject.h"
 #include "stream/client/requests.h"
 
 static MqttClient *mqtt_of(const Client *base) {
@@ -136,27 +134,6 @@ static void free_dialect(ClientDialect *dialect) {
 
 /* Connecting. */
 
-static bool looks_like_jwt(Slice text) {
-    return slice_starts_with(text, LIT("eyJ")) && subject_token_count(text) == 3;
-}
-
-/* The password is the token and the JWT too. An auth callout sees this JSON. */
-static void log_in(Client *base, const MqttConnect *connect) {
-    Buf json = {0};
-    buf_append_lit(&json, "{\"verbose\":false");
-    json_add_text_unless_empty(&json, "user", connect->user);
-    json_add_text_unless_empty(&json, "pass", connect->password);
-    json_add_text_unless_empty(&json, "auth_token", connect->password);
-    if (looks_like_jwt(connect->password))
-        json_add_text(&json, "jwt", connect->password);
-    buf_append_char(&json, '}');
-    mqtt_of(base)->dialect.password = connect->password;
-    client_connect(base, buf_slice(&json));
-    mqtt_of(base)->dialect.password = (Slice){0};
-    explicit_bzero(json.ptr, json.len);
-    buf_done(&json);
-}
-
 /* One whose session belongs to this worker. */
 static Slice make_id(Worker *home, char id[NUID_LEN]) {
     do
@@ -210,7 +187,7 @@ static bool on_connect(MqttClient *client, const MqttConnect *connect) {
         mqtt_client_refuse(client, MQTT_NO_QOS2_WILL,
                            "server does not accept QoS2 for Will messages");
     else
-        log_in(client->base, connect);
+        client_log_in(client->base, connect->user, connect->password, (Slice){0});
     return true;
 }
 

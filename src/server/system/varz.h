@@ -9,6 +9,7 @@
 #include "config/options.h"
 #include "front/client/client_options.h"
 #include "front/client/clients.h"
+#include "front/redis/redis_port.h"
 #include "front/s3/s3_port.h"
 #include "leafnode/leafnodes.h"
 #include "monitor/metrics.h"
@@ -24,9 +25,11 @@ typedef struct VarzFacts { /* owned by the server; immutable but for what a relo
     const BackupStatus *backup;
     const OcspPeers *ocsp_peers;
     const AccountDirectory *directory;
+    const RedisPort *redis;                                                   /* NULL: none */
     const S3Port *s3;                                                         /* NULL: none */
     int64_t start_ns;                                                         /* wall */
     uint16_t port, http_port, leaf_port, cluster_port, gateway_port, s3_port; /* as bound */
+    uint16_t redis_port;                                                      /* likewise */
 } VarzFacts;
 
 /* facts must live on. */

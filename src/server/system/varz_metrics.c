@@ -22,6 +22,7 @@ typedef struct VarzMetrics {
     const VarzFacts *facts;
     ServerStats sum;
     S3Stats s3;
+    RedisStats redis;
     VEC(AccountStats) accounts;
 } VarzMetrics;
 
@@ -41,6 +42,8 @@ static void visit(void *state, Worker *here) {
     server_stats_add(&all->sum, here);
     if (all->facts->s3)
         s3_port_add_stats(all->facts->s3, here, &all->s3);
+    if (all->facts->redis)
+        redis_port_add_stats(all->facts->redis, here, &all->redis);
     size_t count = bus_account_count(here->bus);
     while (here->index == 0 && all->accounts.len < count && all->accounts.len < ACCOUNTS_MAX)
         vec_push(&all->accounts, (AccountStats){0});
@@ -203,6 +206,8 @@ static void write(void *state, Worker *main, Slice labels, Buf *out) {
         s3_port_add_stats(all->facts->s3, main, &all->s3);
         s3_stats_write_metrics(&all->s3, labels, out);
     }
+    if (all->facts->redis)
+        redis_stats_write_metrics(&all->redis, labels, out);
     write_accounts(all, main->all[0]->bus, labels, out);
 }
 

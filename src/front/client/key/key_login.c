@@ -290,7 +290,9 @@ static void on_confirmed(Client *client, WaitEnd end) {
 
 void key_login_connect(Client *client, Slice json, const AuthClaim *claim) {
     const JetStream *js = client->clients->home->jetstream;
-    const KeyState state = key_cache_check(js->keys, claim->user, client->start_ns);
+    const uint64_t began_ns =
+        client->dialect && client->dialect->login_ns ? client->dialect->login_ns : client->start_ns;
+    const KeyState state = key_cache_check(js->keys, claim->user, began_ns);
     const StoredKey *key = key_cache_find(js->keys, claim->user);
 
     if (state == KEY_STATE_UNCONFIRMED) {

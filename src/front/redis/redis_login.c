@@ -1,0 +1,162 @@
+/* AUTH, HELLO and RESET. The client listener judges a login, perhaps after a while. Nothing is read
+ * meanwhile, and the call is empty. */
+#include "front/redis/redis_private.h"
+
+/* The connection is closed at so many wrong passwords. */
+enum { FAILURES_MAX = 10 };
+
+static void write_hello(const RedisConnection *connection, RespOut out) {
+    resp_write_map(out, 7);
+    redis_write_text(out, "server");
+    redis_write_text(out, "redis");
+    redis_write_text(out, "version");
+    redis_write_text(out, REDIS_VERSION);
+    redis_write_text(out, "proto");
+    resp_write_integer(out, out.is_resp3 ? 3 : 2);
+    redis_write_text(out, "id");
+    resp_write_integer(out, (int64_t)client_port(connection->client)->id);
+    redis_write_text(out, "mode");
+    redis_write_text(out, "standalone");
+    redis_write_text(out, "role");
+    redis_write_text(out, "master");
+    redis_write_text(out, "modules");
+    resp_write_array(out, 0);
+}
+
+static void finish_hello(RedisConnection *connection) {
+    connection->is_resp3 = connection->login.wants_resp3;
+    if (connection->login.has_name) {
+        redis_set_text(&connection->name, buf_slice(&connection->login.name));
+        redis_show_names(connection);
+    }
+    write_hello(connection, redis_out(connection));
+}
+
+void redis_on_login(RedisConnection *connection) {
+    const RedisLoginKind kind = connection->login.kind;
+    RedisMulti *multi = &connection->multi;
+
+    connection->login.kind = REDIS_LOGIN_NONE;
+    connection->knows_database = false;
+    /* The keys that it watches may be those of another account. */
+    multi->has_failed_watch |= multi->bucket.len && connection->pipeline.access.account !=
+                                                        client_account(connection->client);
+    if (kind == REDIS_LOGIN_AUTH)
+        resp_write_ok(redis_out(connection));
+    else if (kind == REDIS_LOGIN_HELLO)
+        finish_hello(connection);
+    redis_send(connection, redis_out(connection));
+}
+
+bool redis_on_refusal(RedisConnection *connection) {
+    const RedisLoginKind kind = connection->login.kind;
+    const RespOut out = redis_out(connection);
+
+    connection->login.kind = REDIS_LOGIN_NONE;
+    if (kind != REDIS_LOGIN_AUTH && kind != REDIS_LOGIN_HELLO)
+        return kind == REDIS_LOGIN_UNASKED;
+    resp_write_error(out, LIT("WRONGPASS invalid username-password pair or user is disabled."));
+    redis_send(connection, out);
+    return ++connection->login.failures < FAILURES_MAX;
+}
+
+static void log_in(RedisConnection *connection, RedisLoginKind kind, Slice user, Slice password) {
+    const size_t colon = slice_find(password, ':');
+    Slice token = {0};
+
+    if (slice_equal(user, LIT("default")))
+        user = (Slice){0};
+    if (user.len == 0 && colon > 0 && colon < password.len) { /* It may still be a token. */
+        token = password;
+        user = slice_first(token, colon);
+        password = slice_from_at(token, colon + 1);
+    }
+    connection->login.kind = kind;
+    connection->dialect.login_ns = connection->conn->home->now_ns;
+    if (user.len + password.len > RESP_STRANGER_BYTES_MAX) {
+        if (!redis_on_refusal(connection))
+            client_close(connection->client, CLOSE_AUTH_FAILURE, NULL);
+        return;
+    }
+    client_log_in(connection->client, user, password, token);
+}
+
+bool redis_log_in_unasked(RedisConnection *connection, RedisLoginKind kind) {
+    if (connection->login.has_tried_unasked)
+        return false;
+    connection->login.has_tried_unasked = true;
+    log_in(connection, kind, (Slice){0}, (Slice){0});
+    return true;
+}
+
+void redis_run_auth(RedisConnection *connection, RedisArgs args, RespOut out) {
+    if (args.len > 3)
+        resp_write_error(out, LIT("ERR syntax error"));
+    else
+        log_in(connection, REDIS_LOGIN_AUTH, args.len == 3 ? args.at[1] : (Slice){0},
+               args.at[args.len - 1]);
+}
+
+/* out_auth gets the user and the password, if there are any. False: it has written the error. */
+static bool read_hello(RedisConnection *connection, RedisArgs args, const Slice **out_auth,
+                       RespOut out) {
+    enum { SHOWN_BYTES_MAX = 128 };
+    RedisLogin *login = &connection->login;
+    int64_t version = connection->is_resp3 ? 3 : 2;
+
+    if (args.len > 1 && !resp_parse_integer(args.at[1], &version)) {
+        resp_write_error(out, LIT("ERR Protocol version is not an integer or out of range"));
+        return false;
+    }
+    if (version != 2 && version != 3) {
+        resp_write_error(out, LIT("NOPROTO unsupported protocol version"));
+        return false;
+    }
+    login->wants_resp3 = version == 3;
+    login->has_name = false;
+    for (size_t i = 2; i < args.len; i++) {
+        if (redis_is_word(args.at[i], "auth") && i + 2 < args.len) {
+            *out_auth = &args.at[i + 1];
+            i += 2;
+        } else if (redis_is_word(args.at[i], "setname") && i + 1 < args.len) {
+            if (!redis_check_name(args.at[++i], out))
+                return false;
+            redis_set_text(&login->name, args.at[i]);
+            login->has_name = true;
+        } else {
+            resp_write_errorf(out, "ERR Syntax error in HELLO option '%.*s'",
+                              SLICE_ARG(slice_first(args.at[i], SHOWN_BYTES_MAX)));
+            return false;
+        }
+    }
+    return true;
+}
+
+void redis_run_hello(RedisConnection *connection, RedisArgs args, RespOut out) {
+    const Slice *auth = NULL;
+
+    if (!read_hello(connection, args, &auth, out))
+        return;
+    if (auth)
+        log_in(connection, REDIS_LOGIN_HELLO, auth[0], auth[1]);
+    else if (client_user(connection->client))
+        finish_hello(connection);
+    else if (!redis_log_in_unasked(connection, REDIS_LOGIN_UNASKED))
+        resp_write_error(out, LIT("NOAUTH HELLO must be called with the client already "
+                                  "authenticated, otherwise the HELLO <proto> AUTH <user> <pass> "
+                                  "option can be used to authenticate the client and select the "
+                                  "RESP protocol version at the same time"));
+}
+
+void redis_run_reset(RedisConnection *connection, RedisArgs args, RespOut out) {
+    redis_multi_clear(connection);
+    connection->is_resp3 = connection->knows_database = false;
+    connection->database = 0;
+    buf_done(&connection->name);
+    if (client_user(connection->client)) {
+        redis_show_names(connection);
+        client_log_out(connection->client);
+        connection->login.has_tried_unasked = false;
+    }
+    resp_write_simple(out, LIT("RESET"));
+}
