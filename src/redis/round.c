@@ -28,7 +28,8 @@ static void end_pause(Round *round) {
     if (!round->pause.held)
         return;
     journal_end_pause(stream->js->journal, &stream->group, &round->pause);
-    if (stream->has_waits) /* Readers have counted the pause as an entry. */
+    /* Readers have counted the pause as an entry. A server that stops has freed their API. */
+    if (stream->has_waits && stream->js->api)
         stream_wake(stream);
 }
 
