@@ -63,9 +63,10 @@ static bool export_entry(void *cookie, const KeyEntry *entry) {
     const Slice start = buf_slice(&export->bucket.key_start);
     const bool is_key = slice_starts_with(entry->subject, start);
     KeyLine line = {LINE_KEY, slice_from_at(entry->subject, is_key ? start.len : 0), entry->value};
+    const bool is_exact = key_has_exact_expiry(entry->headers, entry->expires_ns);
 
     buf_clear(&export->headers);
-    key_write_own_headers(&export->headers, entry->headers);
+    key_write_own_headers(&export->headers, entry->headers, is_exact);
     line.headers = buf_slice(&export->headers);
     buf_clear(&export->why);
     write_obstacle(&export->why, entry, is_key, line.headers);
@@ -76,7 +77,8 @@ static bool export_entry(void *cookie, const KeyEntry *entry) {
                          buf_text(&export->why));
         return true;
     }
-    line.expires_ns = entry->expires_ns;
+    line.expires_ns = is_exact && entry->expires_ns ? key_expires_ms(entry->headers) * NS_PER_MS
+                                                    : entry->expires_ns;
     line.is_lease = key_is_lease(entry->headers, &line.expires_ns);
     if (!line.expires_ns && !line.is_lease && export->has_bucket_ttl)
         line.expires_ns = EXPIRES_NEVER;

@@ -121,7 +121,7 @@ static bool write_message(History *history, const json_t *message) {
         base64_read(&revision.value, slice_of_text(text_of(message, "data"))) == OK;
 
     if (is_good) {
-        key_write_own_headers(&own_headers, buf_slice(&revision.headers));
+        key_write_own_headers(&own_headers, buf_slice(&revision.headers), false);
         (history->is_json ? write_as_json : write_as_text)(history, &revision,
                                                            buf_slice(&own_headers));
         history->count++;

@@ -4,6 +4,7 @@
 
 #include "admin/bucket/data_commands.h"
 #include "admin/bucket/import_file.h"
+#include "admin/bucket/key_headers.h"
 #include "admin/bucket/key_puts.h"
 #include "admin/bucket/progress.h"
 #include "cli/printable.h"
@@ -54,6 +55,7 @@ typedef struct Import {
     bool ignores_expiry, allows_ttl, is_bad_input;
     int64_t max_age_ns, ttl_min_ns;
     size_t message_bytes_max;
+    Buf headers; /* of the current line */
 } Import;
 
 /* ---- one line ---- */
@@ -67,6 +69,13 @@ static void note(Import *import, Note which) {
 static bool select_line(Import *import, KeyLine *line) {
     if (import->ignores_expiry || (line->expires_ns == EXPIRES_NEVER && !import->max_age_ns))
         line->expires_ns = 0;
+    if (key_header(line->headers, REDIS_EXPIRES_HEADER).len) {
+        buf_clear(&import->headers);
+        key_write_own_headers(&import->headers, line->headers,
+                              !import->ignores_expiry &&
+                                  key_has_exact_expiry(line->headers, line->expires_ns));
+        line->headers = buf_slice(&import->headers);
+    }
     const bool expires = line->expires_ns && line->expires_ns != EXPIRES_NEVER;
     const int64_t left_ns = expires ? line->expires_ns - clock_wall_ns() : 0;
     const Note skip = !slice_starts_with(line->key, import->prefix) ? NOTE_OUTSIDE
@@ -251,6 +260,7 @@ static int import_bucket(Side *side, const Arguments *arguments) {
     else if (side->code == CODE_NO_STREAM)
         buf_printf(side->error, ". Create it first: nats kv add %s", name);
     kv_bucket_done(&import.bucket);
+    buf_done(&import.headers);
     return code;
 }
 

@@ -4,6 +4,11 @@
 #include "proto/bucket.h"
 #include "proto/headers.h"
 
+/* A TTL is rounded up to a second, and begins when its message is stored. */
+enum { ROUNDING_MS_MAX = 2000 };
+/* The Redis port sets no TTL for an expiry that is a century away. */
+static const int64_t FAR_MS = (int64_t)50 * 365 * 24 * 3600 * 1000;
+
 Slice key_header(Slice headers, Slice name) {
     Slice value = {0};
     return headers.len && header_get(headers, name, &value) ? value : LIT("");
@@ -24,12 +29,26 @@ bool key_header_is_own(Slice name) {
            !slice_equal(name, LIT(KV_OPERATION));
 }
 
-void key_write_own_headers(Buf *out, Slice headers) {
+int64_t key_expires_ms(Slice headers) {
+    int64_t ms;
+    return slice_parse_i64(key_header(headers, REDIS_EXPIRES_HEADER), &ms) == OK && ms > 0 ? ms : 0;
+}
+
+bool key_has_exact_expiry(Slice headers, int64_t expires_ns) {
+    const int64_t exact_ms = key_expires_ms(headers);
+
+    if (expires_ns == 0 || expires_ns == INT64_MAX)
+        return exact_ms > clock_wall_ns() / NS_PER_MS + FAR_MS;
+    const int64_t ends_ms = expires_ns / NS_PER_MS;
+    return exact_ms && exact_ms <= ends_ms && ends_ms - ROUNDING_MS_MAX < exact_ms;
+}
+
+void key_write_own_headers(Buf *out, Slice headers, bool keeps_expiry) {
     const size_t begin = out->len;
     Slice name, value;
 
     for (size_t at = 0; header_next(headers, &at, &name, &value);) {
-        if (!key_header_is_own(name))
+        if (!key_header_is_own(name) && !(keeps_expiry && slice_equal(name, REDIS_EXPIRES_HEADER)))
             continue;
         if (out->len == begin)
             header_begin(out, LIT(""));

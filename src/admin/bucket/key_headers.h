@@ -2,7 +2,10 @@
 #pragma once
 
 #include "base/buf.h"
+#include "proto/redis/redis_key.h"
 
+/* The result is 0 without a valid HW-Expires. */
+int64_t key_expires_ms(Slice headers);
 /* Empty: the message has no such header. */
 Slice key_header(Slice headers, Slice name);
 /* The kind of an entry that is neither a plain value nor a marker, such as a collection, whose
@@ -10,8 +13,12 @@ Slice key_header(Slice headers, Slice name);
 Slice key_unknown_kind(Slice headers);
 /* False: the header was a condition or an order for one write, or the server has set it. */
 bool key_header_is_own(Slice name);
-/* Appends a block with only the application's own headers, or nothing if it has none. */
-void key_write_own_headers(Buf *out, Slice headers);
+/* This tells whether HW-Expires is the exact time of an entry that ends at expires_ns, which is 0
+ * or INT64_MAX for never. It is not after a touch, or if somebody has edited an export. */
+bool key_has_exact_expiry(Slice headers, int64_t expires_ns);
+/* Appends a block with only the application's own headers, or nothing if it has none. With
+ * keeps_expiry, HW-Expires counts as one of them. */
+void key_write_own_headers(Buf *out, Slice headers, bool keeps_expiry);
 /* Whether the entry ends with the client that holds it. If a lease only carries the expiry of a
  * key from copy-redis, the answer is false, and *out_expires_ns gets that expiry. */
 bool key_is_lease(Slice headers, int64_t *out_expires_ns);

@@ -281,7 +281,7 @@ static bool append_header(const Parser *parser, Buf *block, Slice json) {
     const Slice value = slice_trim(slice_from_at(text, name.len + 1));
     if (name.len == text.len || !is_header(name, value))
         return refuse(parser->why, "a header must be one line, such as \"Name: value\"");
-    if (!key_header_is_own(name))
+    if (!key_header_is_own(name) && !slice_equal(name, REDIS_EXPIRES_HEADER))
         return refuse(parser->why, "the header %.*s is the server's, and cannot be imported",
                       SLICE_ARG(slice_first(name, NAME_SHOWN_BYTES)));
     if (!block->len)

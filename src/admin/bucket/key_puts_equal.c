@@ -53,7 +53,8 @@ static bool is_expiry_equal(int64_t wanted_ns, int64_t stored_ns) {
 
 static bool is_equal(Comparison *comparison, const Put *put, const KeyEntry *entry) {
     buf_clear(&comparison->headers);
-    key_write_own_headers(&comparison->headers, entry->headers);
+    key_write_own_headers(&comparison->headers, entry->headers,
+                          key_has_exact_expiry(entry->headers, entry->expires_ns));
     return !entry->is_damaged && slice_equal(put->value, entry->value) &&
            is_expiry_equal(put->expires_ns, entry->expires_ns) &&
            are_headers_equal(put->headers, buf_slice(&comparison->headers)) &&

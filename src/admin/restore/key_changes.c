@@ -3,6 +3,7 @@
 #include <stdckdint.h>
 #include <string.h>
 
+#include "admin/bucket/key_headers.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/mem.h"
@@ -30,13 +31,15 @@ static KeyValue value_of(Slice headers, Slice payload) {
         has_header(headers, LIT("Nats-Marker-Reason")))
         return (KeyValue){0};
     KeyValue value = {true, has_header(headers, LIT("HW-Lease")), payload.len};
+    value.expires_ms = key_expires_ms(headers);
     (void)bytes_put(value.start, slice_first(payload, sizeof value.start));
     (void)SHA256((const unsigned char *)payload.ptr, payload.len, value.digest);
     return value;
 }
 
 static bool are_equal(const KeyValue *a, const KeyValue *b) {
-    return a->exists == b->exists && memcmp(a->digest, b->digest, sizeof a->digest) == 0;
+    return a->exists == b->exists && a->expires_ms == b->expires_ms &&
+           memcmp(a->digest, b->digest, sizeof a->digest) == 0;
 }
 
 static KeyChange *change_of(KeyChanges *changes, Slice subject) {

@@ -27,6 +27,7 @@ typedef struct KeyValue {
     size_t bytes;
     char start[VALUE_SHOWN_BYTES];
     unsigned char digest[SHA256_DIGEST_LENGTH];
+    int64_t expires_ms; /* as the Redis port has set it; else 0 */
 } KeyValue;
 
 typedef struct KeyChange {

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "admin/bucket/key_headers.h"
 #include "io/clock.h"
 #include "proto/bucket.h"
 #include "proto/headers.h"
@@ -34,13 +35,14 @@ static natsStatus set_number(natsMsg *message, const char *name, uint64_t number
 }
 
 /* The server's headers were conditions and orders for the first write. */
-static natsStatus add_own_headers(natsMsg *message, Slice headers) {
+static natsStatus add_own_headers(natsMsg *message, Slice headers, bool keeps_expiry) {
     natsStatus status = NATS_OK;
     Slice name, value;
 
     for (size_t at = 0;
          status == NATS_OK && headers.len && header_next(headers, &at, &name, &value);) {
-        if (slice_starts_with(name, LIT("Nats-")) || slice_starts_with(name, LIT("HW-")))
+        if ((slice_starts_with(name, LIT("Nats-")) || slice_starts_with(name, LIT("HW-"))) &&
+            !(keeps_expiry && slice_equal(name, REDIS_EXPIRES_HEADER)))
             continue;
         char *name_text = slice_to_text(name), *value_text = slice_to_text(value);
         status = natsMsgHeader_Add(message, name_text, value_text);
@@ -51,7 +53,9 @@ static natsStatus add_own_headers(natsMsg *message, Slice headers) {
 }
 
 static natsStatus mark_put(natsMsg *message, const KeyChange *change) {
-    const natsStatus status = add_own_headers(message, buf_slice(&change->headers));
+    const Slice headers = buf_slice(&change->headers);
+    const natsStatus status =
+        add_own_headers(message, headers, key_has_exact_expiry(headers, change->expires_ns));
     const int64_t left_ns = change->expires_ns - clock_wall_ns();
 
     if (status != NATS_OK || change->expires_ns == 0)
