@@ -221,6 +221,12 @@ void journal_end_pause(Journal *journal, JournalGroup *group, QueuedPause *pause
         go_on_after_pause(journal, group, held);
 }
 
+void journal_forget_pause(JournalGroup *group, QueuedPause *pause) {
+    take_out(group, pause->held);
+    mem_free(pause->held);
+    pause->held = NULL;
+}
+
 /* --- reserved slots --- */
 
 void journal_reserve_slot(Journal *journal, JournalGroup *group, Task *at_front) {

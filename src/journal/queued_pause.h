@@ -18,3 +18,5 @@ struct QueuedPause {
 void journal_queue_pause(Journal *journal, JournalGroup *group, QueuedPause *pause);
 /* The owner may call this at any time, and must before the group leaves. */
 void journal_end_pause(Journal *journal, JournalGroup *group, QueuedPause *pause);
+/* This ends a pause that is not idle, and lets nothing behind it go on. The group leaves next. */
+void journal_forget_pause(JournalGroup *group, QueuedPause *pause);

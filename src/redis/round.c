@@ -27,9 +27,13 @@ static void end_pause(Round *round) {
 
     if (!round->pause.held)
         return;
+    /* A server that stops has freed the readers' API, and the transactions that wait. */
+    if (!stream->js->api) {
+        journal_forget_pause(&stream->group, &round->pause);
+        return;
+    }
     journal_end_pause(stream->js->journal, &stream->group, &round->pause);
-    /* Readers have counted the pause as an entry. A server that stops has freed their API. */
-    if (stream->has_waits && stream->js->api)
+    if (stream->has_waits) /* Readers have counted the pause as an entry. */
         stream_wake(stream);
 }
 
