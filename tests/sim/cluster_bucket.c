@@ -46,12 +46,7 @@ void sim_bucket_keep_versions(void) {
 }
 
 unsigned sim_bucket_leader(void) {
-    for (unsigned n = 0; n < world.count; n++) {
-        const Stream *stream = server_stream(n, OBJECTS_STREAM);
-        if (stream && stream->is_started)
-            return n;
-    }
-    return NOBODY;
+    return server_that_leads(OBJECTS_STREAM);
 }
 
 static bool is_bucket_settled(void) {

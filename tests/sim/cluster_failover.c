@@ -7,6 +7,7 @@
 #include "catalog/meta/catalog_cluster.h"
 #include "catalog/meta/membership.h"
 #include "cluster_ambush.h"
+#include "cluster_database.h"
 #include "cluster_faults.h"
 #include "cluster_followers.h"
 #include "cluster_object_clients.h"
@@ -271,6 +272,7 @@ static void go_back(unsigned region) {
         do_survivors_differ |= has_older_replica(book, survivors[i], region);
         watchers_stop_ahead(book, survivors[i]->state.last_seq);
         objects_go_back_to(book, survivors[i]->state.last_seq);
+        database_go_back(book);
         ledger_go_back_to(book, survivors[i]);
         watch_forget_group(book->group);
     }

@@ -175,6 +175,7 @@ static void fill_disk(unsigned n) {
     if (!world.servers[n].is_up)
         return;
     seed_tell("the disk of n%u fills up\n", n);
+    world.has_filled_disk = true;
     disk_sim_set_capacity(disk_sim_used() + 1 + pick(2) * pick(4 * CHECKPOINT_BYTES_MIN));
 }
 

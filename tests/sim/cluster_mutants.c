@@ -92,6 +92,16 @@ const ClusterMutant cluster_mutants[CLUSTER_MUTATIONS] = {
     [NEW_LEADER_IGNORES_THE_HOLD] = {"let the next leader of a held stream write",
                                      "held_stream_loses_its_leader"},
     [ANSWER_BRINGS_NO_COMMITS] = {"answer a transaction ahead of its commits", "transfer_then_get"},
+    [IGNORE_RECEIPTS] = {"run a Redis call again despite its receipt", "rounds_meet_faults"},
+    [MISS_DROPPED_RECEIPTS] = {"run a Redis call whose receipt may be gone",
+                               "receipt_is_dropped_for_its_age"},
+    [LOAD_NO_REPLIES] = {"load the receipts of Redis without replies",
+                         "receipt_is_in_a_checkpoint"},
+    [RUN_EXPIRED_CALLS] = {"run a Redis call after its fence", "fence_expires_in_the_queue"},
+    [RUN_ROUND_WITHOUT_PAUSE] = {"run a Redis round beside entries in flight",
+                                 "rounds_meet_faults"},
+    [ANSWER_CALL_WITHOUT_QUORUM] = {"answer a Redis call without a quorum",
+                                    "deposed_leader_is_asked_for_a_key"},
 };
 
 /* See World.garbled_replica. */
@@ -196,6 +206,7 @@ void mutant_journal_confirm(Journal *journal, JournalGroup *group, JournalRead *
     if (!group->replica)
         return;
     if (cluster_mutation == READ_WITHOUT_QUORUM || cluster_mutation == REFUSE_WITHOUT_QUORUM ||
+        cluster_mutation == ANSWER_CALL_WITHOUT_QUORUM ||
         (cluster_mutation == DELIVER_WITHOUT_QUORUM && group->id))
         read->index = group->index_applied;
     if (cluster_mutation == DELIVER_BY_AN_EARLIER_QUORUM && group->id)

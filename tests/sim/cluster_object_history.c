@@ -56,8 +56,27 @@ static bool is_new(Search *search, const State *state) {
     return !map64_put(&search->visited, hash | 1, search);
 }
 
-/* Two shortcuts lose no order: a read that fits is placed at once, and an uncertain write that the
- * next one would only overwrite is left out. */
+static bool may_be_next(const History *history, const State *state, const HistoryOp *op,
+                        const HistoryOp *due) {
+    return !is_placed(state, (unsigned)(op - history->ops)) && op->begin <= due->end &&
+           fits(op, state->value) &&
+           (!op->follows || is_placed(state, (unsigned)(op->follows - history->ops)));
+}
+
+/* Another uncertain write does the same, and has less time for it. */
+static bool has_earlier_twin(const History *history, const State *state, const HistoryOp *op,
+                             const HistoryOp *due) {
+    for (const HistoryOp *twin = history->ops; twin < history->ops + history->len; twin++)
+        if (twin->effect == MAY_WRITE_IN_TIME && twin->written == op->written &&
+            twin->adds == op->adds && twin->need == op->need && twin->needed == op->needed &&
+            (twin->end < op->end || (twin->end == op->end && twin < op)) &&
+            may_be_next(history, state, twin, due))
+            return true;
+    return false;
+}
+
+/* Three shortcuts lose no order: a read that fits is placed at once, an uncertain write that the
+ * next one would only overwrite is left out, and of equal uncertain writes only one is tried. */
 static bool find_order(Search *search, State state) {
     const History *history = search->history;
     const HistoryOp *due = next_due(history, &state);
@@ -71,17 +90,18 @@ static bool find_order(Search *search, State state) {
     for (Effect effect = WRITES_NOTHING; effect <= MAY_WRITE_IN_TIME; effect++)
         for (unsigned i = 0; i < history->len; i++) {
             const HistoryOp *op = &history->ops[i];
-            if (op->effect != effect || is_placed(&state, i) || op->begin > due->end ||
-                !fits(op, state.value))
+            if (op->effect != effect || !may_be_next(history, &state, op, due) ||
+                (effect == MAY_WRITE_IN_TIME && has_earlier_twin(history, &state, op, due)))
                 continue;
             State next = place(state, i);
             if (effect == WRITES_NOTHING) {
                 next.is_guessed &= op->need == NEEDS_NOTHING;
                 return find_order(search, next);
             }
-            next.value = op->written;
+            next.value = op->adds ? state.value + 1 : op->written;
             next.is_guessed = effect == MAY_WRITE_IN_TIME;
-            if (!(state.is_guessed && op->need == NEEDS_NOTHING) && find_order(search, next))
+            if (!(state.is_guessed && op->need == NEEDS_NOTHING && !op->adds) &&
+                find_order(search, next))
                 return true;
         }
     return due->effect == MAY_WRITE_IN_TIME &&

@@ -1,5 +1,5 @@
 /* What clients have asked of one key and what they were told, and whether that is linearizable. It
- * knows nothing of the server. Each put has a value of its own, which is a number. */
+ * knows nothing of the server. Values are numbers. Each put has one of its own. */
 #pragma once
 
 #include <stdint.h>
@@ -28,7 +28,10 @@ typedef struct HistoryOp {
     unsigned needed;
     Effect effect;
     unsigned written;
+    bool adds;        /* It writes the key's value plus 1 instead. */
     unsigned request; /* its number, for messages */
+    /* That operation of the same key comes first. It is NULL unless both were answered. */
+    const struct HistoryOp *follows;
 } HistoryOp;
 
 typedef struct History {

@@ -1,10 +1,10 @@
 /* Objects and their bucket: random runs, and requests that are late or lose their leader. */
-#include "cluster_ambush.h"
 #include "cluster_bucket.h"
+#include "cluster_bucket_steps.h"
 #include "cluster_object_clients.h"
 #include "cluster_stage.h"
 
-enum { STEPS = 100, LOOK_MS = 200, NEAR_MS = 6 };
+enum { LOOK_MS = 200, NEAR_MS = 6 };
 
 /* For requests of NATS clients. The ledger does not have it. */
 static Book bucket = {.name = OBJECTS_STREAM};
@@ -25,57 +25,8 @@ static void finish(void) {
 
 /* ---- random runs ---- */
 
-typedef void Use(unsigned via);
-
-static void send_requests(Use *use) {
-    do {
-        const unsigned via = pick(world.count);
-        if (server_is_running(via))
-            use(via);
-    } while (pick(2));
-}
-
-/* An outage hits one or two servers, and lasts so long that requests are given up and others follow
- * them. */
-static void run_outage(Use *use, unsigned fault_kinds) {
-    for (unsigned count = 1 + pick(2); count > 0; count--) {
-        const unsigned n = pick(world.count);
-        if (pick(3))
-            fault_any(n, fault_kinds);
-        else
-            fault_isolate(n);
-    }
-    for (unsigned i = 0; i < 4; i++) {
-        send_requests(use);
-        world_run(pick(5000));
-    }
-    send_requests(use);
-    fault_heal_all();
-}
-
-/* Requests come before the fault, which then meets them at any stage. */
-static void run_steps(Use *use) {
-    const unsigned fault_kinds = pick(UINT32_MAX);
-
-    for (unsigned i = 0; i < STEPS; i++) {
-        send_requests(use);
-        const unsigned ambushed = ambush_run(pick(30)), what = pick(100), n = pick(world.count);
-        if (ambushed != NOBODY)
-            fault_any(ambushed, fault_kinds);
-        else if (what < 7)
-            fault_any(sim_bucket_leader() != NOBODY && pick(2) ? sim_bucket_leader() : n,
-                      fault_kinds);
-        else if (what < 15)
-            fault_heal(n);
-        else if (what < 21)
-            fault_heal_all();
-        else if (what < 25)
-            (void)client_step_down(n, pick(4) ? &bucket : NULL);
-        else if (what < 28)
-            run_outage(use, fault_kinds);
-        if (pick(6) == 0)
-            world_run(pick(1500));
-    }
+static void run_steps(BucketUse *use) {
+    bucket_steps_run(&bucket, use, pick(UINT32_MAX));
 }
 
 void cluster_run_objects(void) {

@@ -3,11 +3,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/hash.h"
 #include "catalog/catalog.h"
 #include "cluster_ambush.h"
 #include "cluster_bucket.h"
 #include "cluster_clients.h"
 #include "cluster_damage.h"
+#include "cluster_database.h"
 #include "cluster_failover.h"
 #include "cluster_faults.h"
 #include "cluster_followers.h"
@@ -26,6 +28,8 @@
 enum {
     STEPS = 200,
     OBJECT_SEEDS_ONE_IN = 4,
+    REDIS_SEEDS_ONE_IN = 4,
+    REDIS_SEED_MIN = 1000, /* Those below are the fixed seeds of ./check and of the mutations. */
     HEALING_SEEDS_ONE_IN = 9,
     ACCOUNT_SEEDS_ONE_IN = 11,
     LINK_SEEDS_ONE_IN = 13,
@@ -64,12 +68,27 @@ static bool has_objects;      /* S3 clients run beside those of streams */
 static bool has_healing;      /* servers flap and are healed, and the cluster is balanced */
 static bool has_broken_links; /* single links stay broken, or come and go */
 static Book *bucket;          /* theirs, once it exists */
+static bool has_redis;        /* Redis clients run beside those of streams. */
+static Book *database;        /* It is theirs, once it exists. */
 
 static bool has_bucket(void) {
     return bucket && !bucket->is_written_off;
 }
 
-static void make_bucket(unsigned replicas) {
+static unsigned any_replicas(void) {
+    bool needs_three = theme.has_damage || theme.has_removal || theme.has_wrong_clock;
+    unsigned least = theme.has_rescue ? world.count : needs_three ? 3 : 1;
+    if (needs_three && regions_are_used())
+        return 3;
+    return regions_fit_replicas(
+        pick(2) && least <= 3 ? 3 : least + pick(world.count - theme.has_removal - least + 1));
+}
+
+static void make_buckets(unsigned replicas) {
+    if (has_redis) {
+        database_choose_limit();
+        database = database_create(replicas, pick(2) ? replicas : regions_fit_replicas(3));
+    }
     if (!has_objects)
         return;
     bucket = sim_bucket_create(replicas);
@@ -77,20 +96,23 @@ static void make_bucket(unsigned replicas) {
         sim_bucket_keep_versions();
 }
 
-static void use_bucket(void) {
+static void use_buckets(void) {
+    while (database_exists() && pick(2))
+        database_use(pick(world.count));
     while (has_bucket() && pick(5) < 2)
         sim_bucket_use(pick(world.count));
 }
 
-/* An update would have to repeat the bucket's settings, so it is not scaled. */
-static void disturb_bucket(unsigned via) {
-    if (theme.has_moves && pick(2))
-        (void)(pick(3) ? client_move(via, bucket)
-                       : client_remove_peer(via, bucket, pick(world.count)));
-    else if (pick(2) && sim_bucket_leader() != NOBODY)
-        fault_any(sim_bucket_leader(), fault_kinds);
+/* An update would have to repeat the S3 bucket's settings, so that one is not scaled. */
+static void disturb_bucket(unsigned via, Book *book) {
+    if (theme.has_moves && book == database && pick(4) == 0)
+        database_scale(via, any_replicas());
+    else if (theme.has_moves && pick(2))
+        (void)(pick(3) ? client_move(via, book) : client_remove_peer(via, book, pick(world.count)));
+    else if (pick(2) && server_that_leads(book->name) != NOBODY)
+        fault_any(server_that_leads(book->name), fault_kinds);
     else
-        (void)client_step_down(via, bucket);
+        (void)client_step_down(via, book);
 }
 
 Book *cluster_make_book(BookKind kind, unsigned replicas) {
@@ -117,17 +139,9 @@ void cluster_finish(void) {
     transfers_audit();
     watch_audit();
     regions_audit();
+    database_audit();
     if (has_bucket())
         sim_bucket_audit();
-}
-
-static unsigned any_replicas(void) {
-    bool needs_three = theme.has_damage || theme.has_removal || theme.has_wrong_clock;
-    unsigned least = theme.has_rescue ? world.count : needs_three ? 3 : 1;
-    if (needs_three && regions_are_used())
-        return 3;
-    return regions_fit_replicas(
-        pick(2) && least <= 3 ? 3 : least + pick(world.count - theme.has_removal - least + 1));
 }
 
 /* NULL: there is none. */
@@ -209,7 +223,7 @@ static void finish_removal(void) {
 }
 
 static void use_any(unsigned via) {
-    use_bucket();
+    use_buckets();
     for (Book *book; (book = any_book()) != NULL && pick(4);)
         use(pick(2) ? via : pick(world.count), book);
 }
@@ -281,8 +295,10 @@ static void step(void) {
     if (has_broken_links && pick(50) == 0)
         links_disturb(use_any);
     if (has_bucket() && pick(25) == 0)
-        disturb_bucket(n);
-    use_bucket();
+        disturb_bucket(n, bucket);
+    if (database_exists() && pick(15) == 0)
+        disturb_bucket(n, database);
+    use_buckets();
     if (what < 5) {
         unsigned leader = book && pick(2) ? watch_leader_of(book) : NOBODY;
         fault_any(leader == NOBODY ? n : leader, fault_kinds);
@@ -391,6 +407,7 @@ static void go_back_to(unsigned survivor) {
         if (loses_messages(survivor, book))
             watchers_stop(book);
         objects_go_back_to(book, stream ? stream->state.last_seq : 0);
+        database_go_back(book);
         if (!stream) {
             ledger_write_off(book);
             continue;
@@ -475,7 +492,7 @@ void cluster_run_operator(void) {
     choose_world();
     world_begin(3 + pick(2) * pick(3));
     watch_until_settled(SETTLE_MS);
-    make_bucket(3);
+    make_buckets(3);
     operator_run(use_any);
     cluster_finish();
 }
@@ -526,7 +543,7 @@ void cluster_run_failovers(void) {
     world.has_large_payloads = has_objects;
     world_begin(SERVERS_MAX);
     watch_until_settled(REPAIR_MS);
-    make_bucket(any_replicas());
+    make_buckets(any_replicas());
     for (unsigned count = 3 + pick(3); count > 0; count--)
         (void)cluster_make_book(pick(3) ? (BookKind)pick(BOOK_KINDS) : BOOK_BUCKET, any_replicas());
     (void)cluster_make_jumping_book(any_replicas());
@@ -593,7 +610,7 @@ static void run_faults(void) {
                                    : 3 + pick(2) * pick(3));
     if (!theme.is_bootstrapping) {
         watch_until_settled(SETTLE_MS);
-        make_bucket(any_replicas());
+        make_buckets(any_replicas());
         if (theme.has_wrong_clock)
             make_book_with_an_age();
         if (theme.has_rescue)
@@ -610,9 +627,10 @@ static void run_faults(void) {
             put_books_on_index_files();
     }
     run_steps();
-    if (theme.is_bootstrapping && has_objects && ledger.book_count < BOOKS_MAX) {
+    if (theme.is_bootstrapping && (has_objects || has_redis) &&
+        ledger.book_count + has_objects + 2 * has_redis <= BOOKS_MAX) {
         await_repair();
-        make_bucket(any_replicas());
+        make_buckets(any_replicas());
         run_steps();
     }
     if (theme.has_damage && pick(2)) { /* as soon as the first victim has healed, another one */
@@ -661,12 +679,21 @@ void cluster_run_with_objects(void) {
     run_any_faults();
 }
 
-/* Clients and faults are chosen independently, except in three runs that bring their own. */
+void cluster_run_with_redis(void) {
+    has_redis = true;
+    run_any_faults();
+}
+
+/* Clients and faults are chosen independently, except in four runs that bring their own. */
 void cluster_run_random(void) {
     static ClusterRun *const whole_runs[] = {cluster_run_majority_failure, cluster_run_objects,
                                              cluster_run_versions};
 
-    if (pick(20) == 0)
+    has_redis = seed_now >= REDIS_SEED_MIN &&
+                hash_checksum(&seed_now, sizeof seed_now) % REDIS_SEEDS_ONE_IN == 0;
+    if (has_redis && pick(4) == 0)
+        cluster_run_redis();
+    else if (pick(20) == 0)
         whole_runs[pick(3)]();
     else if (pick(OBJECT_SEEDS_ONE_IN) == 0)
         cluster_run_with_objects();

@@ -13,6 +13,8 @@ bool cluster_seed(ClusterRun *run, uint64_t seed, bool is_telling, char *out_pro
 void cluster_run_random(void);
 /* Only those random runs that have S3 clients beside the clients of streams. */
 void cluster_run_with_objects(void);
+/* Only those that have Redis clients beside the clients of streams. */
+void cluster_run_with_redis(void);
 /* One kind of random run: cluster_operator.h. */
 void cluster_run_operator(void);
 /* Another: all servers but one lose their stores, at any moment. */
@@ -23,6 +25,8 @@ void cluster_run_majority_failure(void);
 void cluster_run_objects(void);
 /* This run adds versioning and lifecycle rules. */
 void cluster_run_versions(void);
+/* Another: the clients of cluster_database.h, under the faults that lose nothing. */
+void cluster_run_redis(void);
 /* Another: planned and forced failovers between two regions (cluster_failover.h). */
 void cluster_run_failovers(void);
 
@@ -43,6 +47,7 @@ extern const ClusterScenario cluster_operator_scenarios[], cluster_last_copy_sce
 extern const ClusterScenario cluster_region_scenarios[];
 extern const ClusterScenario cluster_read_replica_scenarios[];
 extern const ClusterScenario cluster_failover_scenarios[];
+extern const ClusterScenario cluster_redis_scenarios[];
 extern const ClusterScenario cluster_restart_scenarios[];
 extern const ClusterScenario cluster_return_scenarios[];
 extern const ClusterScenario cluster_expiry_scenarios[];

@@ -18,6 +18,7 @@
 #include "stream/consumer/consumer.h"
 #include "stream/lifecycle/stream_assignment.h"
 #include "stream/write/handoff.h"
+#include "stream/write/object/write_receipts.h"
 
 enum { LOOK_MS = 200, FOLLOW_MS = 15 * 1000, SPREAD_MS = 60 * 1000 };
 
@@ -52,7 +53,7 @@ static uint64_t mix(uint64_t sum, uint64_t more) {
 /* Whoever says it later must say the same. */
 static void agree(Fact fact, uint32_t group, uint64_t index, uint64_t term, uint64_t value) {
     static const char *const texts[] = {
-        "two leaders", "two entries", "replicas with other messages",
+        "two leaders", "two entries", "replicas with other messages or receipts",
         "replicas with other consumers", "replicas with other ack floors"};
     void *said = (void *)(uintptr_t)(hash_u64(value) | 1);
     void *before = map64_put(
@@ -69,7 +70,7 @@ static uint64_t digest_messages(const Stream *stream) {
     msg_scan_up(&scan, stream->index, 0);
     for (const MsgSlot *slot; (slot = msg_scan_next_up(&scan, &seq)) != NULL;)
         sum = mix(sum + seq, (uint64_t)slot->time_ns);
-    return sum;
+    return mix(mix(sum, write_receipts_first(stream)), write_receipts_end(stream));
 }
 
 static uint64_t digest_consumer(const Consumer *consumer) {

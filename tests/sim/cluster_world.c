@@ -15,6 +15,8 @@
 #include "cluster_faults.h"
 #include "cluster_mutants.h"
 #include "cluster_object_clients.h"
+#include "cluster_redis_calls.h"
+#include "cluster_redis_rivals.h"
 #include "cluster_regions.h"
 #include "cluster_transfers.h"
 #include "cluster_watch.h"
@@ -53,7 +55,7 @@ ClusterDials cluster_dials(const Cluster *main) {
 static void on_message(Port *port, Sub *sub, const Message *message) {
     if (disk_sim_is_stopped()) /* the process is dead already */
         return;
-    if (!transfers_on_message(message))
+    if (!transfers_on_message(message) && !rivals_on_message(message))
         clients_on_message(message);
 }
 
@@ -88,13 +90,13 @@ static void set_options(SimServer *server) {
         .max_file = -1,
         .server_name = slice_of_text(server->name),
         .server_id = slice_of_text(server->name),
-        .cluster_name = LIT("C"),
+        .cluster_name = world.is_alone ? (Slice){0} : LIT("C"),
         .version = LIT("2.15.1"),
         .limits = {.max_stream_bytes = -1, .is_strict = true},
         .max_consumers_default = -1,
         .account_is_enabled = server->enabled,
         .account_limits = limits,
-        .links = jetstream_links_of(server->links),
+        .links = world.is_alone ? NULL : jetstream_links_of(server->links),
     };
     if (world.is_encrypted)
         server->options.journal.log.cipher = (CipherOptions){CIPHER_CHACHA, LIT("key"), {0}};
@@ -173,6 +175,7 @@ void server_end(unsigned n, ServerEnd how) {
     link_sim_silence();
     watchers_on_server_end(n);
     objects_on_server_end(n);
+    pipelines_on_server_end(n);
     if (how != END_STOP)
         disk_sim_stop_now();
     offload_stop(server->offload);
@@ -293,6 +296,15 @@ Stream *server_stream(unsigned n, const char *name) {
                 !((Stream *)stream)->is_hidden)
                 return stream;
     return NULL;
+}
+
+unsigned server_that_leads(const char *name) {
+    for (unsigned n = 0; n < world.count; n++) {
+        const Stream *stream = server_stream(n, name);
+        if (stream && stream->is_started)
+            return n;
+    }
+    return NOBODY;
 }
 
 /* ---- turns and time ---- */

@@ -47,6 +47,7 @@ typedef struct World {
     uint64_t sync_interval_ns;
     uint8_t max_cluster_level; /* of all servers; 0: any */
     bool keeps_unsynced;       /* a power cut is only a kill, and no disk fails */
+    bool is_alone;             /* Its only server is in no cluster. */
     bool is_encrypted, is_never_encrypted;
     bool has_clock_steps; /* a server's time of day has jumped */
     Rand network;
@@ -61,6 +62,7 @@ typedef struct World {
     bool reads_older_witness;         /* starts find WITNESS as release 0.4 would have left it */
     uint64_t clocks_unheard_until_ms; /* till then no server gets the reading of another's clock */
     bool has_damage;                  /* a store has lost what was durable, so repairs take time */
+    bool has_filled_disk;             /* A fault has taken the room of a disk at once. */
     bool has_dropped_block, has_reported_archive, has_failed_log; /* by the log of any server */
 } World;
 
@@ -102,3 +104,5 @@ bool server_is_removed(unsigned n);
 bool server_has_hidden_streams(unsigned n);
 /* Its replica of that stream, or NULL. Enters its machine. */
 Stream *server_stream(unsigned n, const char *name);
+/* The first server that takes itself for the leader of that stream, or NOBODY. */
+unsigned server_that_leads(const char *name);

@@ -108,15 +108,19 @@ if has_clusters
   mutated_calls += ['bus_publish', 'consumer_limits_deliveries', 'consumer_reset', 'delivery_send']
   mutated_calls += ['bucket_change_refuse_outdated', 'object_chunks_release', 'object_commit']
   mutated_calls += ['chunk_sweep_release', 'stream_is_cut_off_read_replica', 'sequence_jump_is_wanted']
+  mutated_calls += ['write_receipts_first', 'write_receipts_load_replies', 'write_receipts_search', 'object_call_has_expired']
+  mutated_calls += ['journal_queue_pause', 'round_entry_apply', 'round_entry_propose']
   cluster_sim_test = executable(
     'cluster_sim_test',
     'cluster_sim_test.c',
     'cluster_account_scenarios.c',
     'cluster_ambush.c',
     'cluster_bucket.c',
+    'cluster_bucket_steps.c',
     'cluster_clients.c',
     'cluster_clock_scenarios.c',
     'cluster_consumer_scenarios.c',
+    'cluster_database.c',
     'cluster_dedup_scenarios.c',
     'cluster_deliveries.c',
     'cluster_delivery_scenarios.c',
@@ -125,6 +129,12 @@ if has_clusters
     'cluster_failover_scenarios.c',
     'cluster_read_replica_scenarios.c',
     'cluster_read_scenarios.c',
+    'cluster_redis_calls.c',
+    'cluster_redis_clients.c',
+    'cluster_redis_keys.c',
+    'cluster_redis_mutants.c',
+    'cluster_redis_rivals.c',
+    'cluster_redis_scenarios.c',
     'cluster_region_scenarios.c',
     'cluster_regions.c',
     'cluster_restart_scenarios.c',
