@@ -10,7 +10,7 @@
 #include "cluster_redis_rivals.h"
 #include "cluster_watch.h"
 
-enum { SETTLE_MS = 60 * 1000, LIMIT_BYTES_MIN = 3500 };
+enum { SETTLE_MS = 60 * 1000, SMALL_VALUES_BYTES = 300, LARGE_VALUE_BYTES = 3000 };
 
 static Book *database, *side;
 static const char *history; /* It has the members of the config for old values and markers. */
@@ -45,9 +45,11 @@ static void create(Book **out_book, const char *name, unsigned replicas, int64_t
         seed_fail("a healthy cluster does not create %s", name);
 }
 
+/* The limit is about what the keys need, with or without one large value. */
 void database_choose_limit(void) {
     if (pick(3) == 0)
-        limit_bytes = LIMIT_BYTES_MIN + pick(LIMIT_BYTES_MIN);
+        limit_bytes =
+            SMALL_VALUES_BYTES + pick(2 * SMALL_VALUES_BYTES) + pick(2) * LARGE_VALUE_BYTES;
 }
 
 Book *database_create(unsigned replicas, unsigned side_replicas) {
