@@ -115,6 +115,15 @@ def compare_seed(servers, at, valkey, seed):
             raise
 
 
+@test(servers=(1,))
+def patterns_with_very_many_stars_match_as_in_Valkey(context):
+    with context.start() as servers, Valkey() as valkey:
+        with servers.client() as ours, valkey.resp() as theirs:
+            patterns = ["*?" * 1000, "**?" * 1000 + "*", "*?" * 1001, "*" * 5000 + "a"]
+            commands = [["SET", "a" * 1500, 1], *(["KEYS", pattern] for pattern in patterns)]
+            Pair("RESP2", ours, theirs, []).compare(commands)
+
+
 @test()
 def random_commands_get_the_replies_of_Valkey(context):
     first, last = map(int, os.environ.get("ORACLE_SEEDS", "1-6").split("-"))

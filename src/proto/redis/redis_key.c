@@ -5,7 +5,11 @@
 
 #include "base/arith.h"
 
-enum { NO_BYTE = -1 };
+enum {
+    NO_BYTE = -1,
+    /* As in Redis, a pattern with more runs of stars before its end matches nothing. */
+    STAR_RUNS_MAX = 1000,
+};
 
 static bool is_plain(int byte) {
     return isalnum(byte) || (byte != 0 && strchr("-/_=", byte));
@@ -117,7 +121,7 @@ static bool element_matches(Slice pattern, size_t *at, char byte) {
 }
 
 bool redis_key_matches_within(Slice pattern, Slice key, size_t *steps) {
-    size_t at = 0, behind_star = 0, star_end = 0, i = 0;
+    size_t at = 0, behind_star = 0, star_end = 0, star_runs = 0, i = 0;
 
     while (i < key.len && *steps) {
         const size_t from = at;
@@ -125,6 +129,9 @@ bool redis_key_matches_within(Slice pattern, Slice key, size_t *steps) {
         const bool fits = !is_star && at < pattern.len && element_matches(pattern, &at, key.ptr[i]);
         *steps = minus_or_zero(*steps, most(at - from, 1));
         if (is_star) {
+            star_runs += at + 1 < pattern.len && pattern.ptr[at + 1] != '*';
+            if (star_runs > STAR_RUNS_MAX)
+                return false;
             behind_star = ++at;
             star_end = i;
         } else if (fits) {
