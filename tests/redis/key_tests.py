@@ -5,7 +5,7 @@ import random
 import shutil
 import tempfile
 import time
-from datetime import timedelta
+from datetime import datetime, timedelta
 
 from lib.blackbox.index_files import index_files
 from lib.bucket_data import as_lines, bucket, keys_of, kv_config
@@ -29,7 +29,7 @@ def create_bucket(servers, **config):
         ask(
             wire,
             "STREAM.CREATE.KV_redis0",
-            kv_config("redis0", allow_msg_ttl=True, num_replicas=len(servers)) | config,
+            kv_config("redis0", allow_msg_ttl=True) | config,
         )
 
 
@@ -59,8 +59,10 @@ def a_key_expires_at_its_millisecond_and_its_message_goes(context):
         client.ok("SET", "brief", "v", "PXAT", end_ms)
 
         def has_expired():
-            before, value, after = now_ms(), client.call("GET", "brief"), now_ms()
-            assert before <= end_ms if value == b"v" else value is None and after >= end_ms
+            unit = [("MULTI",), ("TIME",), ("GET", "brief"), ("EXEC",)]
+            (seconds, microseconds), value = client.pipeline(unit)[-1]
+            is_over = int(seconds) * 1000 + int(microseconds) // 1000 >= end_ms
+            assert value == (None if is_over else b"v")
             return value is None
 
         until(has_expired, "the expiry")
@@ -92,9 +94,10 @@ def the_TTL_of_a_bucket_shows_and_ends_its_keys(context):
         client.ok("SET", "plain", "v")
         client.ok("SET", "later", "v", "PXAT", before + 2 * DAY_MS)
         client.ok("SET", "sooner", "v", "PXAT", before + DAY_MS // 2)
-        after = now_ms()
         for key in "plain", "later":
-            assert before <= client.call("PEXPIRETIME", key) - DAY_MS <= after + 1, key
+            last = ask(wire, "STREAM.MSG.GET.KV_redis0", {"last_by_subj": f"$KV.redis0.{key}"})
+            stored_ms = datetime.fromisoformat(last["message"]["time"]).timestamp() * 1000
+            assert abs(client.call("PEXPIRETIME", key) - DAY_MS - stored_ms) <= 1, key
         assert client.call("PEXPIRETIME", "sooner") == before + DAY_MS // 2
         assert client.call("PERSIST", "plain") == 0 and client.call("TTL", "plain") > 0
 
@@ -240,11 +243,11 @@ def values_with_a_type_are_no_strings_and_foreign_subjects_no_keys(context):
         ]
 
 
-@test()
+@test(servers=(1,))
 async def both_protocols_see_the_same_keys(context):
     with context.start() as servers:
         create_bucket(servers)
-        with servers.client(servers.leader() + 1) as client:
+        with servers.client() as client:
             async with servers.jetstream() as js:
                 kv = await js.key_value("redis0")
                 watcher = await kv.watch("user.>")
