@@ -7,7 +7,8 @@
 #include "admin/bucket/bucket_access.h"
 #include "cli/printable.h"
 
-#define EVICT_KEY "holdwater.evict"
+#define EVICT_KEY  "holdwater.evict"
+#define BACKUP_KEY "holdwater.backup"
 
 typedef enum ValueKind { VALUE_TEXT, VALUE_ON_OFF, VALUE_ON_OFF_DEFAULT } ValueKind;
 
@@ -21,6 +22,7 @@ static const Setting SETTINGS[] = {
     {"authors", "holdwater.audit", VALUE_ON_OFF, "on or off"},
     {"read-replicas", "holdwater.read_replicas", VALUE_TEXT, "clusters with commas, or none"},
     {"evict", EVICT_KEY, VALUE_ON_OFF, "on or off"},
+    {"backup", BACKUP_KEY, VALUE_ON_OFF, "on or off"},
     {"sequence-jump", "holdwater.sequence_jump", VALUE_ON_OFF_DEFAULT, "on, off or default"},
     {"keep-edits", "holdwater.keep_edits", VALUE_ON_OFF, "on or off"},
 };
@@ -59,6 +61,15 @@ static bool has_limit(const json_t *config) {
     return number_of(config, "max_bytes") > 0 || number_of(config, "max_msgs") > 0;
 }
 
+static const char *remark_on(const Setting *setting, bool is_on, const json_t *config) {
+    if (strcmp(setting->key, BACKUP_KEY) == 0)
+        return is_on ? ". The next backup has all of it"
+                     : ". A restore to a time from now on brings it back empty";
+    return strcmp(setting->key, EVICT_KEY) == 0 && is_on && !has_limit(config)
+               ? ". It evicts nothing until it has max_bytes"
+               : "";
+}
+
 /* The server takes only the key that the header names, so it loses no change that comes between.
  * Release 0.4 takes the whole config, except for an object store. */
 static bool set(Side *side, const char *stream, const Setting *setting, const char *given) {
@@ -85,9 +96,7 @@ static bool set(Side *side, const char *stream, const Setting *setting, const ch
     if (!is_done)
         return false;
     print_safely(stdout, "%s: %s is %s%s\n", stream, setting->key, value[0] ? value : "removed",
-                 is_eviction && is_on && !has_limit(config)
-                     ? ". It evicts nothing until it has max_bytes"
-                     : "");
+                 remark_on(setting, is_on, config));
     return true;
 }
 
@@ -116,7 +125,8 @@ int bucket_command_run(const Arguments *arguments) {
     }
     if (count == 0)
         return arguments_refuse(
-            arguments, "give --authors, --read-replicas, --evict, --sequence-jump or --keep-edits");
+            arguments,
+            "give --authors, --read-replicas, --evict, --backup, --sequence-jump or --keep-edits");
     Admin admin = admin_from_flags(arguments, "holdwater bucket set");
     const bool is_done = admin_connect(&admin, ADMIN_APP) && set_all(&admin.side, arguments);
 

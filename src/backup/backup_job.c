@@ -21,6 +21,7 @@
 #include "io/process.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
+#include "store/format/cipher_copy.h"
 #include "store/format/path.h"
 #include "store/format/restored_file.h"
 #include "store/tool/backup.h"
@@ -40,7 +41,7 @@ typedef struct Run {
     uint64_t birth_ns; /* of the folder log; 0: not known */
     BackupIdentity identity;
     uint64_t origin, history_key; /* 0: the store is not examined yet */
-    Buf members;                  /* of an identity that was read from the store */
+    Buf members, left_out;        /* of an identity that was read from the store */
     bool is_restoring, has_lost_files;
     ChunkSet stored;       /* of the series, once the backup is made */
     BackupNames lost;      /* that retention has not removed */
@@ -80,8 +81,21 @@ static Status read_identity(Run *run) {
                                        ? previous->origin
                                        : hash_checksum(cluster.ptr, cluster.len);
     run->identity.may_downgrade = run->identity.cluster_id && !summary.has_integrity_level;
+    for (size_t i = 0; i < summary.streams.len; i++)
+        if (summary.streams.at[i]->has_backups_off &&
+            (!summary.members || summary.has_capacity_level))
+            buf_append_bytes(&run->left_out, &summary.streams.at[i]->group, sizeof(uint32_t));
+    run->identity.left_out = buf_slice(&run->left_out);
     store_summary_done(&summary);
     return status;
+}
+
+/* To leave a stream out, the upload must tell its records from the others. */
+static Status unlock_store(Run *run) {
+    if (run->job->key.len)
+        return store_scan_unlock(&run->scan, run->job->key);
+    run->scan.cipher = cipher_copy(run->job->cipher);
+    return OK;
 }
 
 /* Before the upload, so that the two do not hold a segment each. */
@@ -99,6 +113,8 @@ static Status examine_store(Run *run) {
         run->identity = *run->job->identity;
     else if (status == OK)
         status = read_identity(run);
+    if (status == OK && run->identity.left_out.len)
+        status = unlock_store(run);
     run->is_restoring =
         run->identity.cluster_id && restored_file_read(dir, &(RestoredFile){0}) == OK;
     return status == OK ? OK
@@ -356,7 +372,7 @@ static Status upload(Run *run, Manifest *out_manifest) {
     const UploadRequest request = {&run->repository,    &run->stored,
                                    &run->scan,          run->series,
                                    run->job->is_repair, !run->identity.may_downgrade,
-                                   &run->room};
+                                   &run->room,          run->identity.left_out};
     map_done_with_values(&run->stored);
     run->stored = (ChunkSet){0};
     Status status = repository_list_chunks(&run->repository, run->series, &run->stored);
@@ -547,6 +563,7 @@ static bool run_job(const BackupJob *job, void (*work)(Run *run), BackupResult *
     map_done_with_values(&run.stored);
     vec_done(&run.lost);
     buf_done(&run.members);
+    buf_done(&run.left_out);
     buf_done(&folder);
     return run.may_free_more;
 }

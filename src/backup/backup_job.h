@@ -12,6 +12,7 @@ typedef struct BackupIdentity {
     uint64_t source;     /* as in TargetSettings */
     bool has_streams;    /* in any account, on any server */
     Slice members;       /* of membership_write; borrowed */
+    Slice left_out;      /* of catalog_write_left_out; borrowed */
     History history;     /* counts if it is later than that of the store's file */
     bool may_downgrade; /* its cluster is below INTEGRITY_LEVEL, so release 0.3 must read the backup
                          */

@@ -131,6 +131,8 @@ void backup_status_write_json(Buf *out, const BackupStatus *status) {
     json_add_bool(out, "overdue", is_overdue(status));
     if (is_shortened(status))
         json_add_time(out, "shortened_to", status->oldest_ns);
+    if (status->streams_left_out)
+        json_add_u64(out, "streams_left_out", status->streams_left_out);
 }
 
 void backup_status_write_metrics(Buf *out, const BackupStatus *status, Slice labels) {

@@ -20,6 +20,7 @@ typedef struct BackupStatus {
     uint64_t last_segment;   /* where that one's log ends; 0: not known */
     int64_t shortened_ns; /* when backups last went for lack of room; 0: they span `keep` again */
     int64_t oldest_ns;    /* of the backups, if shortened_ns is set */
+    size_t streams_left_out; /* their backups are off. Not stored */
 } BackupStatus;
 
 void backup_status_copy(BackupStatus *to, const BackupStatus *from);

@@ -194,6 +194,7 @@ static BackupThread *backup_thread_new(const Options *options, const char *store
 
     thread->identity = identity;
     thread->identity.members = arena_copy(arena, identity.members);
+    thread->identity.left_out = arena_copy(arena, identity.left_out);
     thread->job =
         (BackupJob){.dir = arena_copy(arena, slice_of_text(store_dir)).ptr,
                     .target = {.to = arena_copy(arena, block->to),

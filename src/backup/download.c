@@ -3,6 +3,7 @@
 #include <errno.h>
 
 #include "backup/backup_key.h"
+#include "backup/left_out_streams.h"
 #include "backup/repository_index.h"
 #include "io/disk.h"
 #include "io/folder_claim.h"
@@ -96,22 +97,29 @@ static Status mark_as_backup(Download *download, const Manifest *manifest, const
     return status;
 }
 
-static Status fetch(Download *download, const Manifest *manifest, const char *folder) {
-    Status status = fetch_begin(&download->fetch, manifest);
+Status download_fetch(Download *download, const Manifest *part) {
+    Status status = fetch_begin(&download->fetch, part);
     if (status == OK)
-        status = fetch_files(&download->fetch, manifest, &(Manifest){0});
-    return status == OK ? mark_as_backup(download, manifest, folder) : status;
+        status = fetch_files(&download->fetch, part, &(Manifest){0});
+    return status == OK ? mark_as_backup(download, part, download->fetch.folder) : status;
 }
 
-Status download_fetch(Download *download, const Manifest *part) {
-    return fetch(download, part, download->fetch.folder);
+static void note_lacking(Download *download, const Manifest *manifest) {
+    for (size_t i = 0; i < manifest->left_out.len; i++)
+        left_out_add(&download->lacking, manifest->left_out.at[i]);
+}
+
+static Status fetch(Download *download, const Manifest *manifest) {
+    vec_clear(&download->lacking);
+    note_lacking(download, manifest);
+    return download_fetch(download, manifest);
 }
 
 /* ---- restoring ---- */
 
 static Status restore_to(Download *download, const char *folder, RestorePoint point) {
     point.key = download->key;
-    point.needs_key = download->needs_key;
+    point.needs_key = download->needs_key || download->lacking.len;
     point.cluster_ns = download->choice.is_shared ? download->choice.time_ns : 0;
     point.is_latest = !download->choice.is_time_given;
     point.is_download = true;
@@ -123,14 +131,14 @@ static Status restore_to(Download *download, const char *folder, RestorePoint po
 
 /* Adds what the store has recycled since that backup, and its older checkpoints. If they do not
  * fit, the latest point does without them. */
-static Status add_previous(Download *download, const Manifest *manifest, const Manifest *previous,
-                           const char *folder) {
+static Status add_previous(Download *download, const Manifest *manifest, const Manifest *previous) {
     const Status status = fetch_files(&download->fetch, previous, manifest);
 
+    note_lacking(download, previous);
     if (status != ERR_FULL || download->fetch.has_target_failed)
         return status;
     if (download->choice.is_latest)
-        return fetch(download, manifest, folder);
+        return fetch(download, manifest);
     download->report.why = "that time lies between two backups, and needs room for both. Use a "
                            "larger volume, or the time of a backup from `holdwater backup --list`";
     return status;
@@ -150,7 +158,7 @@ static Status restore_to_time(Download *download, const Manifest *manifest,
     if (status != ERR_RANGE || !continues || manifest->name.time_ns <= point.time_ns)
         return status;
     download->report = (RestoreReport){0};
-    status = add_previous(download, manifest, previous, folder);
+    status = add_previous(download, manifest, previous);
     return status == OK ? restore_to(download, folder, point) : status;
 }
 
@@ -177,14 +185,14 @@ static Status restore_near_time(Download *download, const Manifest *manifest,
     download->is_in_gap = true;
     download->reached_ns = previous->name.time_ns;
     download->report = (RestoreReport){0};
-    status = fetch(download, previous, folder);
+    status = fetch(download, previous);
     return status == OK ? restore_to(download, folder, (RestorePoint){0}) : status;
 }
 
 static Status fetch_and_restore(Download *download, const Manifest *manifest, char *folder) {
     const RestoreChoice *choice = &download->choice;
     Manifest previous = {0};
-    Status status = fetch(download, manifest, folder);
+    Status status = fetch(download, manifest);
     if (status != OK)
         return status;
     if (choice->time_ns >= manifest->end_ns ||
@@ -199,6 +207,15 @@ static Status fetch_and_restore(Download *download, const Manifest *manifest, ch
     return status;
 }
 
+static Status empty_left_out(Download *download) {
+    LeftOuts own = {0};
+    const Status status = left_out_streams_restore(
+        download->dir, download->key, &download->lacking,
+        download->out_emptied ? download->out_emptied : &own, &download->warnings);
+    vec_done(&own);
+    return status;
+}
+
 /* If the target fails, what was fetched stays for the next run. Another failure leaves the
  * directory empty, unless files of the store are in it already. */
 static Status restore_into_dir(Download *download, const Manifest *manifest) {
@@ -209,7 +226,10 @@ static Status restore_into_dir(Download *download, const Manifest *manifest) {
         return status;
     download->fetch = (Fetch){download->repository, folder, &download->damages};
     status = fetch_and_restore(download, manifest, folder);
+    if (status == OK)
+        status = empty_left_out(download);
     const int cause = errno;
+    vec_done(&download->lacking);
     vec_done(&download->fetch.damaged_segments);
     if (download->fetch.has_target_failed)
         return status;

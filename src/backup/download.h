@@ -14,12 +14,14 @@ typedef struct Download {
     bool needs_key;
     Slice key_before;        /* may be empty */
     Map64 *out_next_indexes; /* as in RestorePoint */
+    LeftOuts *out_emptied;   /* may be NULL; gets the streams that are restored empty */
     /* The results. The caller frees both texts, which have a sentence in each line. */
     RestoreReport report;
     Buf warnings, damages;
     int64_t reached_ns; /* the store is as of then */
-    bool is_in_gap; /* no backup has the log of the chosen time, so the one before it was taken */
-    Fetch fetch;    /* download_run sets it */
+    bool is_in_gap;   /* no backup has the log of the chosen time, so the one before it was taken */
+    Fetch fetch;      /* download_run sets it */
+    LeftOuts lacking; /* private: of the backups that were fetched */
 } Download;
 
 /* A missing or corrupt chunk is a damage, and the rest is restored. After a failure report.why has

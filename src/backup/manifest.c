@@ -5,6 +5,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/sort.h"
+#include "store/format/outcome_note.h"
 #include "store/format/path.h"
 #include "store/tool/kept_file.h"
 
@@ -13,12 +14,14 @@
  *   holdwater backup <version>
  *   <name> <parent> <end_ns> <last_block>
  *   members <folder> <folder> ...                                 optional
+ *   without <group> <position>                                    for each stream that is left out
  *   <path> <fingerprint> <damages> <first_block> <last_block>     for each file,
  *    <since> <bytes> <checksum> [<packed_bytes>]                  and for each of its chunks
  *   <checksum>
  */
 #define MAGIC    "holdwater backup "
 #define MEMBERS  "members "
+#define WITHOUT  "without "
 #define SCHEDULE "schedule1" /* with its version */
 enum { HEX_DIGITS = 16 };
 
@@ -209,6 +212,8 @@ uint64_t manifest_last_segment(const Manifest *manifest) {
 }
 
 static unsigned lowest_version(const Manifest *manifest) {
+    if (manifest->left_out.len)
+        return 3;
     if (manifest->name.location)
         return 2;
     for (size_t i = 0; i < manifest->files.len; i++)
@@ -227,6 +232,9 @@ void manifest_write(Buf *out, const Manifest *manifest) {
     buf_append_char(out, '\n');
     if (manifest->members.len)
         buf_printf(out, MEMBERS "%.*s\n", (int)manifest->members.len - 1, manifest->members.ptr);
+    for (size_t i = 0; i < manifest->left_out.len; i++)
+        buf_printf(out, WITHOUT "%" PRIu32 " %" PRIu64 "\n", manifest->left_out.at[i].group,
+                   manifest->left_out.at[i].from);
     for (size_t i = 0; i < manifest->files.len; i++) {
         const ManifestFile *file = &manifest->files.at[i];
         buf_printf(out, "%s %016" PRIx64 " %" PRIu64 " %" PRIu64 " %" PRIu64 "\n", file->path,
@@ -265,10 +273,24 @@ static bool parse_chunk(Slice line, ManifestFile *file) {
     return true;
 }
 
+/* Only the group of a stream can be left out. */
+static bool parse_left_out(Slice line, LeftOuts *list) {
+    const uint32_t before = list->len ? list->at[list->len - 1].group : 0;
+    uint64_t group, from;
+    if (!cut_number(&line, ' ', &group) || !cut_number(&line, ' ', &from) || line.ptr ||
+        group <= before || group >= OUTCOME_GROUP)
+        return false;
+    vec_push(list, ((LeftOut){(uint32_t)group, from}));
+    return true;
+}
+
 static bool parse_line(Slice line, Manifest *manifest) {
     ManifestFile *last = manifest->files.len ? &manifest->files.at[manifest->files.len - 1] : NULL;
     ManifestFile file = {0};
-    if (!last && !manifest->members.len && slice_starts_with(line, LIT(MEMBERS))) {
+    if (!last && slice_starts_with(line, LIT(WITHOUT)))
+        return parse_left_out(slice_from_at(line, strlen(WITHOUT)), &manifest->left_out);
+    if (!last && !manifest->members.len && !manifest->left_out.len &&
+        slice_starts_with(line, LIT(MEMBERS))) {
         buf_printf(&manifest->members, "%.*s ", SLICE_ARG(slice_from_at(line, strlen(MEMBERS))));
         return slice_find(line, '\0') == line.len;
     }
@@ -289,7 +311,8 @@ Status manifest_parse(Slice text, Manifest *out_manifest) {
     if (!checksum_line_cut(&text) || !slice_ends_with(text, LIT("\n")) ||
         !slice_cut(&text, '\n', &line) || !slice_starts_with(line, LIT(MAGIC)))
         return ERR_CORRUPT;
-    if (!slice_equal(line, LIT(MAGIC "1")) && !slice_equal(line, LIT(MAGIC "2")))
+    if (!slice_equal(line, LIT(MAGIC "1")) && !slice_equal(line, LIT(MAGIC "2")) &&
+        !slice_equal(line, LIT(MAGIC "3")))
         return ERR_VERSION;
     const unsigned version = (unsigned)(line.ptr[line.len - 1] - '0');
     bool is_good = slice_cut(&text, '\n', &line) && parse_head(line, &manifest);
@@ -307,6 +330,7 @@ void manifest_done(Manifest *manifest) {
     for (size_t i = 0; i < manifest->files.len; i++)
         vec_done(&manifest->files.at[i].chunks);
     vec_done(&manifest->files);
+    vec_done(&manifest->left_out);
     buf_done(&manifest->members);
     *manifest = (Manifest){0};
 }

@@ -5,6 +5,7 @@
 #include "base/buf.h"
 #include "base/vec.h"
 #include "store/format/history_file.h"
+#include "store/tool/left_out.h"
 
 enum {
     CHUNK_BYTES_MAX = 4 * 1024 * 1024,
@@ -87,6 +88,7 @@ typedef struct Manifest {
     int64_t end_ns;  /* it has nothing that was written later */
     uint64_t last_block;
     Buf members;             /* that share the target (membership.h); may be empty */
+    LeftOuts left_out;       /* streams whose backups are off */
     VEC(ManifestFile) files; /* sorted by manifest_sort */
 } Manifest;
 

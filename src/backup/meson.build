@@ -13,6 +13,7 @@ backup_lib = static_library(
   'earlier_data.c',
   'fetch.c',
   'histories.c',
+  'left_out_streams.c',
   'liveness.c',
   'manifest.c',
   'membership.c',

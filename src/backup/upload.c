@@ -3,9 +3,11 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "backup/left_out_streams.h"
 #include "backup/transfers.h"
 #include "base/hash.h"
 #include "io/clock.h"
+#include "io/memory_use.h"
 #include "io/path_check.h"
 #include "proto/lz4_block.h"
 #include "store/format/checkpoint.h"
@@ -25,6 +27,8 @@ typedef struct Upload {
     uint64_t since; /* of new chunks */
     Manifest known; /* of the previous pass, or else of the previous backup */
     Manifest made;
+    LeftOuts left_out;
+    bool lacks_wanted;       /* known has left out a stream that this backup has */
     uint64_t previous_block; /* the last of the previous backup */
     uint64_t parent;         /* as in Manifest */
     bool has_missed;         /* a segment of this pass */
@@ -192,7 +196,7 @@ static SegmentChange find_change(const StoreScan *scan, const ManifestFile *know
 static bool reuse_segment(Upload *upload, uint64_t number) {
     const ManifestFile name = file_named(&(KeptFile){KEPT_SEGMENT, .number = number});
     const ManifestFile *known = manifest_find(&upload->known, name.path);
-    return known && known->last_block < upload->known.last_block &&
+    return known && !upload->lacks_wanted && known->last_block < upload->known.last_block &&
            find_change(upload->scan, known) == SEGMENT_SAME && reuse(upload, known);
 }
 
@@ -218,7 +222,9 @@ static Status send_segment(Upload *upload, const StoreSnapshot *snapshot, uint64
     file.damages = walk.damaged_blocks + (walk.durable > walk.last_block);
     file.first_block = first.head.number;
     file.last_block = walk.last_block;
-    status = send_bytes(upload, &file, slice_from(scan->bytes, end));
+    status = left_out_blank_segment(scan, end, &upload->left_out);
+    status = status == OK ? send_bytes(upload, &file, slice_from(scan->bytes, end))
+                          : not_read(upload, status, file.path);
     vec_push(&upload->made.files, file);
     return status;
 }
@@ -294,6 +300,76 @@ static Status send_open_file(Upload *upload, const SnapshotFile *from) {
     file.damages |= is_checkpoint && hash_sum_end(sum) != checksum;
     hash_sum_free(sum);
     vec_push(&upload->made.files, file);
+    return status;
+}
+
+/* It holds the file, its plain text, the states that stay and the result. */
+static Status strip_checkpoint(Upload *upload, const SnapshotFile *from, ManifestFile *file,
+                               Buf *out) {
+    const uint64_t bytes = 4 * from->bytes;
+    if (!memory_claim_when_free(bytes))
+        return ERR_MEMORY;
+    Status status = read_part(upload, from, 0, from->bytes, file);
+    if (status == OK)
+        status = left_out_strip_checkpoint(buf_slice(&upload->buffer), upload->scan->cipher,
+                                           &upload->left_out, out);
+    buf_done(&upload->buffer);
+    memory_unclaim(bytes);
+    return status;
+}
+
+/* A damaged one goes as it is. The fingerprint is that of the store's file. */
+static Status send_stripped_checkpoint(Upload *upload, const SnapshotFile *from) {
+    ManifestFile file = file_named(&from->name);
+    const ManifestFile *known = manifest_find(&upload->known, file.path);
+    const Buf *part = &upload->buffer;
+    Buf stripped = {0};
+    Status status = read_part(upload, from, 0, BLOCK_ALIGN, &file);
+    if (status != OK)
+        return status;
+    file.fingerprint = hash_checksum(part->ptr, part->len);
+    if ((known && !upload->lacks_wanted && known->fingerprint == file.fingerprint &&
+         reuse(upload, known)) ||
+        upload->has_missed)
+        return OK;
+    status = strip_checkpoint(upload, from, &file, &stripped);
+    if (status != OK)
+        return status == ERR_CORRUPT ? send_open_file(upload, from)
+                                     : not_read(upload, status, file.path);
+    status = send_bytes(upload, &file, buf_slice(&stripped));
+    vec_push(&upload->made.files, file);
+    buf_done(&stripped);
+    return status;
+}
+
+/* The lowest floor of the snapshot's checkpoints. One that cannot be read counts as 0. */
+static LogPosition lowest_floor(const StoreSnapshot *snapshot) {
+    LogPosition lowest = UINT64_MAX;
+    char head[CHECKPOINT_HEAD_BYTES];
+    for (size_t i = 0; i < snapshot->files.len; i++) {
+        const SnapshotFile *file = &snapshot->files.at[i];
+        if (file->name.kind != KEPT_CHECKPOINT)
+            continue;
+        const LogPosition floor = disk_read(file->file, head, sizeof head, 0) == OK
+                                      ? checkpoint_floor_in(slice_from(head, sizeof head))
+                                      : 0;
+        lowest = floor < lowest ? floor : lowest;
+    }
+    return lowest;
+}
+
+/* A checkpoint from before a stream was left out still has it, and needs its index files. */
+static Status send_open_files(Upload *upload, const StoreSnapshot *snapshot) {
+    const LogPosition floor = upload->left_out.len ? lowest_floor(snapshot) : 0;
+    Status status = OK;
+    for (size_t i = 0; i < snapshot->files.len && status == OK; i++) {
+        const SnapshotFile *from = &snapshot->files.at[i];
+        const LeftOut *owner = left_out_find(&upload->left_out, from->name.group);
+        if (from->name.kind == KEPT_CHECKPOINT && upload->left_out.len)
+            status = send_stripped_checkpoint(upload, from);
+        else if (!owner || floor < owner->from)
+            status = send_open_file(upload, from);
+    }
     return status;
 }
 
@@ -391,8 +467,8 @@ static Status run_pass(Upload *upload) {
     if (status != OK)
         return status == ERR_AGAIN ? OK : not_read(upload, status, "");
     status = send_log(upload, &snapshot);
-    for (size_t i = 0; i < snapshot.files.len && status == OK; i++)
-        status = send_open_file(upload, &snapshot.files.at[i]);
+    if (status == OK)
+        status = send_open_files(upload, &snapshot);
     for (size_t i = 0; i < snapshot.texts.len && status == OK && !upload->has_missed; i++)
         status = send_small_file(upload, &snapshot.texts.at[i]);
     if (status == OK)
@@ -404,6 +480,7 @@ static Status run_pass(Upload *upload) {
     manifest_done(&upload->known);
     upload->known = upload->made;
     upload->made = (Manifest){0};
+    upload->lacks_wanted = false;
     return status;
 }
 
@@ -432,6 +509,15 @@ static Status read_previous(Upload *upload) {
     return status == ERR_CORRUPT || status == TARGET_ARCHIVED ? OK : status;
 }
 
+static Status plan_left_out(Upload *upload) {
+    const LeftOuts *before = &upload->known.left_out;
+    const Status status = left_out_streams_plan(upload->scan, upload->request.left_out,
+                                                &upload->known, &upload->left_out);
+    for (size_t i = 0; i < before->len; i++)
+        upload->lacks_wanted |= !left_out_find(&upload->left_out, before->at[i].group);
+    return status == OK ? OK : not_read(upload, status, "log");
+}
+
 Status upload_run(const UploadRequest *request, uint64_t *out_bytes_written,
                   Manifest *out_manifest) {
     Upload upload = {*request, request->repository->target, request->scan, .has_missed = true,
@@ -439,6 +525,8 @@ Status upload_run(const UploadRequest *request, uint64_t *out_bytes_written,
     Status status = read_previous(&upload);
     upload.previous_block = upload.known.last_block;
     upload.parent = continues(upload.scan, &upload.known) ? upload.known.name.number : 0;
+    if (status == OK)
+        status = plan_left_out(&upload);
     if (status == OK)
         status = remove_outdated(&upload);
     for (int i = 0; i < PASSES_MAX && status == OK && upload.has_missed; i++)
@@ -448,6 +536,8 @@ Status upload_run(const UploadRequest *request, uint64_t *out_bytes_written,
                              "the store replaces its data faster than %s takes it",
                              target_name(upload.target));
     upload.known.parent = upload.parent;
+    vec_done(&upload.known.left_out);
+    upload.known.left_out = upload.left_out;
     if (status == OK)
         *out_manifest = upload.known;
     else
@@ -463,8 +553,11 @@ Status upload_try(const UploadRequest *request) {
     Upload upload = {*request, request->repository->target, request->scan, .is_trial = true};
     Status status = read_previous(&upload);
     if (status == OK)
+        status = plan_left_out(&upload);
+    if (status == OK)
         status = run_pass(&upload);
     manifest_done(&upload.known);
+    vec_done(&upload.left_out);
     buf_done(&upload.packed);
     buf_done(&upload.buffer);
     return status;

@@ -16,6 +16,7 @@ typedef struct UploadRequest {
     bool is_repair;
     bool may_pack; /* else only if the previous backup has packed chunks */
     BackupRoom *room;
+    Slice left_out; /* as in BackupIdentity; scan is unlocked if there are any */
 } UploadRequest;
 
 /* In the manifest's name this sets series, time, bytes, and the state to BACKUP_OK or

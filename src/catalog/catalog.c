@@ -139,6 +139,7 @@ void catalog_free(Catalog *catalog) {
     map_done(&catalog->assets);
     map64_done(&catalog->by_group);
     map64_done(&catalog->single_copies);
+    map64_done(&catalog->left_out);
     leads_done(&catalog->leads);
     catalog_hidden_done(catalog);
     catalog_owed_deletes_done(catalog);

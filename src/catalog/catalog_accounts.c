@@ -5,6 +5,7 @@
 #include "catalog/alternates.h"
 #include "catalog/bucket_settings.h"
 #include "catalog/catalog_private.h"
+#include "catalog/left_out_groups.h"
 #include "catalog/meta/read_placement.h"
 #include "catalog/meta/reassign.h"
 #include "catalog/meta/start_wait.h"
@@ -189,6 +190,8 @@ static void count_config(Catalog *catalog, Asset *asset, int sign) {
         map64_put(&catalog->single_copies, asset->group, asset);
     else
         (void)map64_remove(&catalog->single_copies, asset->group);
+    if (sign > 0)
+        catalog_note_backup_setting(catalog, asset);
 }
 
 void catalog_insert(Catalog *catalog, Asset *asset) {

@@ -180,6 +180,7 @@ struct Catalog {
     Map64 by_group;            /* group -> Asset, of those in assets */
     Map64 single_copies;       /* likewise, of those whose config has one replica */
     Map64 changing;            /* likewise, of those whose assignment has a change */
+    Map64 left_out;            /* the groups of catalog_write_left_out */
     Leads leads;               /* of streams with several replicas */
     List asks;                 /* RemoteAsk */
     uint64_t last_ask;         /* its number */

@@ -8,6 +8,8 @@
 #include "catalog/meta/lone_member.h"
 #include "catalog/meta/start_wait.h"
 #include "stream/lifecycle/stream_assignment.h"
+#include "stream/lifecycle/stream_group_ops.h"
+#include "stream/source/source.h"
 
 static void start_stream(Catalog *catalog, const Asset *asset) {
     Worker *first = catalog->js->home;
@@ -39,6 +41,10 @@ static void start_stream(Catalog *catalog, const Asset *asset) {
     if (!own && stream->group.has_lost_replica && catalog->members)
         return;
     jetstream_find(stream->js, stream->account, asset->config->name)->stream = stream;
+    /* A backup has left the stream out, and no leader will bring its config up to date. */
+    if (catalog->js->options->archives && !stream->group.index_last && !stream->group.replica)
+        sources_release_config(stream,
+                               stream_take_config(stream, stream_config_copy(asset->config)));
     if (own)
         stream_assign(stream, &asset->assignment, own, asset->origin, !asset->is_new);
     if (catalog->js->options->archives || stream->group.replica) /* it starts when it leads */

@@ -28,6 +28,7 @@ jetstream_sources += files(
   'catalog_start.c',
   'catalog_takeover.c',
   'kept_config.c',
+  'left_out_groups.c',
   'listings.c',
   'placeholder.c',
   'proposal.c',

@@ -10,11 +10,13 @@
 #include "store/tool/store_scan.h"
 #include "stream/config/s3_metadata.h"
 #include "stream/config/sequence_jump.h"
+#include "stream/config/settings.h"
 #include "stream/config/versioning.h"
 
 enum {
     MEMBERS_VERSION = 3, /* of the catalog's state */
     INTEGRITY_VERSION = 9,
+    CAPACITY_VERSION = 11,
     PROMISE_HEAD_BYTES = 20, /* cluster id, first index, founders */
     NAMED_STREAMS_MAX = 100, /* in the text; JSON has all */
 };
@@ -36,6 +38,7 @@ static void take_config(StreamSummary *stream, Slice json) {
         return;
     stream->reuses_sequences = sequences_are_reused(config, true);
     stream->has_lifecycle_rules = s3_metadata_get(config, S3_LIFECYCLE_KEY).len > 0;
+    stream->has_backups_off = !settings_want_backups(config);
     stream_config_free(config);
 }
 
@@ -134,6 +137,7 @@ static void take_state(Reading *reading, Slice state) {
         return;
     version &= ~(uint32_t)(STATE_HAS_KEYS | STATE_HAS_GRANTS | STATE_HAS_VERSIONS);
     reading->summary->has_integrity_level = version >= INTEGRITY_VERSION;
+    reading->summary->has_capacity_level = version >= CAPACITY_VERSION;
     if (version >= MEMBERS_VERSION)
         take_members(reading->summary, state);
 }
@@ -185,6 +189,7 @@ static void take_record(Reading *reading, const Record *record) {
         return;
     if (record->index)
         reading->summary->index = record->index;
+    reading->summary->has_capacity_level |= record->type == RECORD_LEVEL_13;
     if (record->type == RECORD_STREAM_PUT || record->type == RECORD_ASSIGNMENT)
         take_stream(reading, record->type, record->subject, payload);
     else if (record->type == RECORD_S3_KEY)

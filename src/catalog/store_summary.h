@@ -15,6 +15,7 @@ typedef struct StreamSummary {
     Assignment assignment;
     bool reuses_sequences; /* after a restore (sequence_jump.h) */
     bool has_lifecycle_rules;
+    bool has_backups_off;
 } StreamSummary;
 
 typedef struct StoreSummary {
@@ -26,6 +27,7 @@ typedef struct StoreSummary {
     int64_t time_ns;  /* of the backup, else of the newest entry that was read; 0: not known */
     CipherKind cipher;
     bool has_integrity_level; /* its cluster has committed it */
+    bool has_capacity_level;  /* likewise */
     bool is_backup;
     bool is_locked;               /* the key is missing, so members and streams are not known */
     VEC(StreamSummary *) streams; /* of the whole cluster, by account and name */

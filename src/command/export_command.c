@@ -130,6 +130,7 @@ static bool write_stream(StreamSearch *search) {
     if (stream_search_misses_time(search, &search->best))
         json_add_time(&head, "requested_time", search->point.time_ns);
     json_add_true_if(&head, "incomplete", !stream_copy_is_whole(&search->best));
+    json_add_true_if(&head, "left_out", search->best.is_left_out);
     stream_search_write_lines(&head, "problems", buf_slice(&search->problems));
     json_add_u64(&head, "consumers", search->best.facts.consumers);
     stream_contents_write(&head, &search->best.facts.contents);

@@ -37,6 +37,7 @@ static void copy_done(StreamCopy *copy) {
     path_free(copy->dir);
     mem_free(copy->server);
     map64_done(&copy->next_indexes);
+    vec_done(&copy->emptied);
     buf_done(&copy->warnings);
     buf_done(&copy->facts.config);
     buf_done(&copy->facts.problems);
@@ -91,7 +92,8 @@ static bool is_better(const StreamCopy *a, const StreamCopy *b) {
 /* A replica may have lagged at the time asked for, whatever the age of its backup. It has not if
  * the very next entry of its log is later than that time. */
 static bool is_unbeatable(const StreamSearch *search, const StreamCopy *copy) {
-    return copy->stream && stream_copy_is_whole(copy) && !stream_search_misses_time(search, copy) &&
+    return copy->stream && !copy->is_left_out && stream_copy_is_whole(copy) &&
+           !stream_search_misses_time(search, copy) &&
            (uintptr_t)map64_get(&copy->next_indexes, copy->group) == copy->facts.index + 1;
 }
 
@@ -148,6 +150,7 @@ static void open_copy(StreamSearch *search, StreamCopy *copy) {
             slice_equal(stream->name, search->name)) {
             copy->rescue_epoch = stream->assignment.rescue_epoch;
             copy->group = stream->group;
+            copy->is_left_out = left_out_find(&copy->emptied, stream->group) != NULL;
         }
     }
     store_summary_done(&summary);
@@ -297,8 +300,12 @@ static bool search_repository(BackupVisitor *visitor, const Repositories *all, R
     StreamSearch *search = CONTAINER_OF(visitor, CopyVisitor, visitor)->search;
     const RestoreWish wish = stream_search_wish(search);
     StreamCopy copy = copy_begin(search, own->folder);
-    Download download = {own, .dir = copy.dir, .key = search->point.key, .needs_key = true,
-                         .key_before = search->key_before};
+    Download download = {own,
+                         .dir = copy.dir,
+                         .key = search->point.key,
+                         .needs_key = true,
+                         .key_before = search->key_before,
+                         .out_emptied = &copy.emptied};
     const RestoreChoice *choice = &download.choice;
     Buf why = {0};
 

@@ -5,16 +5,19 @@
 
 #include "backup/restore_choice.h"
 #include "store/tool/backup.h"
+#include "store/tool/left_out.h"
 #include "takeover/standalone.h"
 
 typedef struct StreamCopy {
     char *dir, *server;
     int64_t time_ns; /* it is the stream as of then */
     bool is_store_damaged;
+    bool is_left_out;      /* it is empty, as its backups were off */
     bool is_in_gap;        /* as in Download */
     Buf warnings;          /* lines */
     uint32_t rescue_epoch; /* of the stream's assignment */
     uint32_t group;
+    LeftOuts emptied;     /* as in Download */
     Map64 next_indexes;   /* as in RestorePoint; empty unless the backup is of the chosen history */
     uint64_t history_id;  /* of the backup */
     StoredStream *stream; /* NULL: there is no copy */

@@ -17,7 +17,8 @@ enum { HISTORY_MAX = 64 /* of the clients */, PREFIX_BYTES_MAX = 1024, TTL_DAYS_
 #define READ(name, handler, member)                                                                \
     {name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(DeclaredBucket, member), 0, 0, handler}
 
-static DirectiveHandler read_name, read_kind, read_ttl, read_marker_ttl, read_public;
+static DirectiveHandler read_name, read_kind, read_ttl, read_marker_ttl, read_public,
+    read_backup_flag;
 
 static const Directive rows[] = {
     READ("name", read_name, name),
@@ -27,6 +28,7 @@ static const Directive rows[] = {
     {"versions", DIRECTIVE_BOOL, offsetof(DeclaredBucket, has_versions)},
     {"max_bytes", DIRECTIVE_SIZE, offsetof(DeclaredBucket, max_bytes)},
     {"evict", DIRECTIVE_BOOL, offsetof(DeclaredBucket, evicts)},
+    READ("backup", read_backup_flag, has_backups_off),
     READ("ttl", read_ttl, ttl_ns),
     READ("marker_ttl", read_marker_ttl, marker_ttl_ns),
     READ("public", read_public, public_keys),
@@ -48,6 +50,13 @@ static void read_kind(OptionsReader *reader, const ConfValue *value, void *targe
     *is_kv = slice_equal(as_written(value), LIT("kv"));
     if (!*is_kv && !slice_equal(as_written(value), LIT("objects")))
         reader_fail(reader, value, "buckets: \"kind\" must be kv or objects");
+}
+
+static void read_backup_flag(OptionsReader *reader, const ConfValue *value, void *target) {
+    if (value->type == CONF_BOOL)
+        *(bool *)target = !value->flag;
+    else
+        reader_fail(reader, value, "buckets: \"backup\" must be true or false");
 }
 
 static void read_time(OptionsReader *reader, const ConfValue *value, const char *name,

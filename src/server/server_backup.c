@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "catalog/health/server_summary.h"
+#include "catalog/left_out_groups.h"
 #include "check/check_command.h"
 #include "front/s3/s3_own_backup.h"
 #include "io/clock.h"
@@ -54,6 +55,7 @@ typedef struct ServerBackup {
     int64_t due_ns;         /* wall */
     int64_t retry_s;        /* 0: the last backup has not failed */
     uint64_t hold_from;     /* the first segment that is held for the next backup */
+    uint64_t released_ns;   /* by then the log has released what the last backup has */
     Timer timer;
     bool is_closed;
 
@@ -63,7 +65,8 @@ typedef struct ServerBackup {
     bool is_starting, is_prepared; /* a backup is due; journal_prepare_backup has said yes */
     Buf shared;                    /* for the other servers */
     BackupIdentity identity;
-    Buf members; /* of identity */
+    Buf members, left_out; /* of identity */
+    size_t streams_left_out;
 } ServerBackup;
 
 static bool is_busy(const ServerBackup *backup) {
@@ -107,9 +110,25 @@ static bool is_on_schedule(const ServerBackup *backup) {
                                                     late_ns < (int64_t)LATE_S_MIN * NS_PER_S));
 }
 
+/* The held log may then consist of writes that no backup sends. Those must cause no gap, so the
+ * limits of the hold make the next backup come early instead. */
+static bool holds_left_out(const ServerBackup *backup) {
+    return backup->identity.left_out.len && hold_bytes_max(backup->server);
+}
+
+static bool is_hold_filling(const ServerBackup *backup) {
+    const Log *log = log_of(backup->server);
+    const uint64_t held = log_held_bytes(log);
+
+    return holds_left_out(backup) && backup->retry_s == 0 && held &&
+           clock_mono_ns() >= backup->released_ns &&
+           (held >= hold_bytes_max(backup->server) || log_hold_is_near_room(log));
+}
+
 static void hold_log(const ServerBackup *backup) {
     log_hold_delay_erasures(log_of(backup->server), is_on_schedule(backup));
-    log_hold_from(log_of(backup->server), backup->hold_from, hold_bytes_max(backup->server));
+    log_hold_from(log_of(backup->server), backup->hold_from,
+                  holds_left_out(backup) ? UINT64_MAX : hold_bytes_max(backup->server));
 }
 
 void server_hold_unsent_log(const Server *server, LogOptions *log) {
@@ -218,6 +237,7 @@ static bool has_new_damage(const ServerBackup *backup, const BackupOutcome *outc
 static void take_outcome(ServerBackup *backup) {
     const BackupOutcome *outcome = backup->running ? backup_thread_outcome(backup->running) : NULL;
     const int64_t every_ns = backup->status.every_ns; /* a reload may have changed it */
+    const size_t streams_left_out = backup->status.streams_left_out;
 
     if (!outcome)
         return;
@@ -225,6 +245,7 @@ static void take_outcome(ServerBackup *backup) {
     backup->wants_scrub = has_new_damage(backup, outcome);
     backup_status_copy(&backup->status, &outcome->status);
     backup->status.every_ns = every_ns;
+    backup->status.streams_left_out = streams_left_out;
     (void)backup_thread_free(backup->last);
     backup->last = backup->running;
     backup->running = NULL;
@@ -232,6 +253,7 @@ static void take_outcome(ServerBackup *backup) {
     backup->free_bytes = 0;
     if (outcome->code != STORE_NOT_DONE) {
         backup->hold_from = backup->status.last_segment;
+        backup->released_ns = clock_mono_ns() + (uint64_t)GROWING_TICK_MS * NS_PER_MS;
         backup->may_free_room =
             outcome->is_on_same_file_system && may_remove_for_room(backup->server);
     }
@@ -260,7 +282,8 @@ static bool collect_stopped(ServerBackup *backup) {
 static bool is_due(const ServerBackup *backup, int64_t now_ns) {
     const bool is_joining = backup->server->jetstream_options.links &&
                             !backup->identity.cluster_id && !backup->identity.has_streams;
-    return backup->runs < backup->requested_run || (now_ns >= backup->due_ns && !is_joining);
+    return backup->runs < backup->requested_run || (now_ns >= backup->due_ns && !is_joining) ||
+           is_hold_filling(backup);
 }
 
 static void visit_catalog(Gather *visit, Worker *here) {
@@ -274,6 +297,9 @@ static void visit_catalog(Gather *visit, Worker *here) {
     if (!catalog)
         return;
     backup->identity = membership_identity(catalog, &backup->members);
+    buf_clear(&backup->left_out);
+    backup->streams_left_out = catalog_write_left_out(catalog, &backup->left_out);
+    backup->identity.left_out = buf_slice(&backup->left_out);
     backup->identity.source = s3_backup_source(here->jetstream);
     server_summary_set_backup(buf_slice(&backup->shared));
 }
@@ -291,7 +317,10 @@ static void begin_backup(ServerBackup *backup) {
 static int64_t tick_ms(const ServerBackup *backup) {
     if (is_busy(backup) || backup->is_starting || backup->making_room)
         return RUNNING_TICK_MS;
-    return clock_mono_ns() < backup->growing_until_ns ? GROWING_TICK_MS : TICK_MS;
+    return clock_mono_ns() < backup->growing_until_ns ||
+                   (holds_left_out(backup) && log_held_bytes(log_of(backup->server)))
+               ? GROWING_TICK_MS
+               : TICK_MS;
 }
 
 static void on_visited(Gather *visit) {
@@ -300,6 +329,8 @@ static void on_visited(Gather *visit) {
     const int64_t now_ns = clock_wall_ns();
 
     backup->is_visiting = backup->wants_scrub = false;
+    if (server->options->backup.to.len) /* a plain backup has everything */
+        backup->status.streams_left_out = backup->streams_left_out;
     const bool is_free = !collect_stopped(backup) && !backup->running && !backup->making_room;
     const bool was_prepared = backup->is_prepared;
     backup->is_starting = backup->is_prepared = false;
@@ -451,6 +482,7 @@ void server_end_backup(Server *server) {
     backup_status_done(&backup->status);
     buf_done(&backup->shared);
     buf_done(&backup->members);
+    buf_done(&backup->left_out);
     mem_free(backup);
     server->backup = NULL;
 }

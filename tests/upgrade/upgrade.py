@@ -50,6 +50,7 @@ cluster-missed, key-cluster-missed (WITNESS of version 3 with a missed peer; the
 versions-killed (an S3 bucket with versions and lifecycle rules, in the checkpoint and behind it),
 plain-target, key-target (the target of two runs of `backup`: it is checked and restored, also to the time of the first run).
 named-target is a plain target whose BACKUP names its server and streams. repository-target has chunks and manifests.
+left-out-repository-target, left-out-key-repository-target leave out a stream whose backups are off.
 Of single servers, only objects-killed and chacha-objects-killed (encrypted with ChaCha20) have payloads that are stored as blobs: shared ones and
 compressed ones, in the checkpoint and in the log behind it."""
 import argparse, base64, datetime, glob, io, itertools, json, os, shutil, subprocess, sys, tarfile, tempfile

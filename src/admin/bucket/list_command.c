@@ -39,6 +39,7 @@ static json_t *describe(Side *side, const char *stream) {
     const Slice name = slice_of_text(stream);
     json_auto_t *info = side_call(side, NULL, "STREAM.INFO.%s", stream);
     const json_int_t max_bytes = number_of(json_object_get(info, "config"), "max_bytes");
+    const json_t *metadata = json_object_get(json_object_get(info, "config"), "metadata");
     BucketUsage usage;
     const bool is_read = info && bucket_usage_read(side, info, &usage);
 
@@ -53,6 +54,8 @@ static json_t *describe(Side *side, const char *stream) {
     set_number(bucket, "bytes", (uint64_t)state_of(info, "bytes"));
     if (max_bytes > 0)
         set_number(bucket, "max_bytes", (uint64_t)max_bytes);
+    if (strcmp(text_of(metadata, "holdwater.backup"), "false") == 0)
+        json_object_set_new(bucket, "backup", json_false());
     for (Share share = 0; share < SHARES; share++)
         json_object_set_new(bucket, SHARE_NAMES[share],
                             json_pack("{sIsI}", "count", (json_int_t)usage.counts[share], "bytes",
@@ -146,6 +149,9 @@ static void print_remarks(const json_t *bucket) {
     if (!unknown)
         print_safely(stdout, "%s could not be read: %s\n", text_of(bucket, "name"),
                      text_of(bucket, "error"));
+    if (json_is_false(json_object_get(bucket, "backup")))
+        print_safely(stdout, "%s has its backups off: a restore brings it back empty\n",
+                     text_of(bucket, "name"));
     write_share(&share, unknown);
     if (number_of(unknown, "count"))
         print_safely(stdout,

@@ -101,6 +101,17 @@ static CopyState judge_whole(const CopyChoice *choice) {
     return COPY_FAILED;
 }
 
+/* Such a copy does not say that the keys were absent, so it must not delete live ones. */
+static CopyState judge_left_out(const CopyChoice *choice) {
+    if (!choice->keys)
+        return COPY_USEFUL;
+    side_fail(choice->to,
+              "the backups have no keys of it as of %s, since its backups were off. For a time at "
+              "which they were on, add --at",
+              text_of(choice->reader->head, "time"));
+    return COPY_FAILED;
+}
+
 static CopyState open_copy(CopyChoice *choice, const char *at) {
     Words words = words_begin(choice, at);
 
@@ -109,6 +120,8 @@ static CopyState open_copy(CopyChoice *choice, const char *at) {
         fail_as_told(choice, choice->reader->head);
         return COPY_FAILED;
     }
+    if (json_object_get(choice->reader->head, "left_out"))
+        return judge_left_out(choice);
     if (!choice->keys)
         return judge_whole(choice);
     if (!key_restore_compare(choice->keys))

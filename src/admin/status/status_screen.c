@@ -86,6 +86,9 @@ static void write_backup(Buf *out, const json_t *backup, const char *now) {
         buf_append_lit(out, ", one is running");
     if (!json_is_true(json_object_get(backup, "scheduled")))
         buf_append_lit(out, ", not scheduled");
+    const long long left_out = number_of(backup, "streams_left_out");
+    if (left_out)
+        buf_printf(out, ", without %lld stream%s", left_out, left_out == 1 ? "" : "s");
 }
 
 /* "42% of 1.5 GiB" */

@@ -12,6 +12,7 @@
 #include "stream/call/advisory.h"
 #include "stream/config/assignment_check.h"
 #include "stream/config/sequence_jump.h"
+#include "stream/config/settings.h"
 
 /* An entry that is not applied by then is proposed again. */
 #define PROPOSE_AGAIN_NS ((uint64_t)2 * NS_PER_S)
@@ -138,7 +139,8 @@ static void advise_rescue(Catalog *catalog, const Asset *asset, uint64_t seed, b
 
     const bool reuses =
         sequences_are_reused(asset->config, jetstream_has_level(catalog->js, INTEGRITY_LEVEL));
-    bool is_restored = !is_empty && journal_is_restoring(catalog->js->journal);
+    const bool is_restored = (!is_empty || !settings_want_backups(asset->config)) &&
+                             journal_is_restoring(catalog->js->journal);
     LOG_AT(is_restored ? LOG_INFO_LEVEL : LOG_ERROR,
            is_restored ? "stream continues from its newest replica"
            : is_empty  ? "stream has lost all its replicas and begins empty"

@@ -92,6 +92,7 @@ void declared_bucket_write_config(Buf *out, const DeclaredBucket *bucket, int64_
     config->subject_delete_marker_ttl_ns = bucket->marker_ttl_ns;
     s3_metadata_set(config, DECLARED_KEY, LIT("true"));
     s3_metadata_set(config, LIT(EVICT_KEY), bucket->evicts ? LIT("true") : LIT(""));
+    s3_metadata_set(config, LIT(BACKUP_KEY), bucket->has_backups_off ? LIT("false") : LIT(""));
     settings_apply_eviction(config);
     stream_config_write(out, config, false);
     stream_config_free(config);
@@ -140,6 +141,8 @@ void declared_bucket_write_differences(Buf *out, const DeclaredBucket *bucket,
         buf_printf(&list, ", its max_bytes is %lld", (long long)config->max_bytes);
     if (bucket->evicts && config->discard != DISCARD_OLD)
         buf_append_lit(&list, ", it does not evict");
+    if (bucket->has_backups_off && settings_want_backups(config))
+        buf_append_lit(&list, ", its backups are on");
     buf_append(out, slice_from_at(buf_slice(&list), strlen(", ")));
     buf_done(&list);
     arena_free(arena);

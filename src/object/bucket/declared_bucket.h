@@ -17,6 +17,7 @@ typedef struct DeclaredBucket {
     int64_t history;
     int64_t max_bytes; /* 0: no limit */
     bool evicts;
+    bool has_backups_off;
     bool has_versions;
     Slice public_keys; /* the pattern of the objects that anybody may get; empty: none */
 } DeclaredBucket;

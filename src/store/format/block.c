@@ -13,10 +13,14 @@ void block_seal(BlockHead *head, char *block) {
         head->version = BLOCK_VERSION;
     head->head_bytes = BLOCK_HEAD_BYTES;
     head->body_checksum = hash_checksum(block + BLOCK_HEAD_BYTES, head->body_len);
+    memset(block + body_end, 0, bytes - BLOCK_HEAD_BYTES - body_end);
+    block_seal_heads(head, block);
+}
+
+void block_seal_heads(BlockHead *head, char *block) {
     head->head_checksum = hash_checksum(head, offsetof(BlockHead, head_checksum));
     memcpy(block, head, sizeof *head);
-    memset(block + body_end, 0, bytes - BLOCK_HEAD_BYTES - body_end);
-    memcpy(block + bytes - BLOCK_HEAD_BYTES, head, sizeof *head);
+    memcpy(block + block_bytes(head->body_len) - BLOCK_HEAD_BYTES, head, sizeof *head);
 }
 
 bool block_head_parse(const char *at, BlockHead *out_head) {

@@ -44,6 +44,8 @@ static inline uint64_t block_records_len(const BlockHead *head) {
 /* block holds the body from BLOCK_HEAD_BYTES on and has room for block_bytes(head->body_len).
  * Fills in the constants and checksums of *head, both copies, and zeros between. */
 void block_seal(BlockHead *head, char *block);
+/* For a block that was sealed, and whose head has changed since: it leaves the body's checksum. */
+void block_seal_heads(BlockHead *head, char *block);
 
 /* at has BLOCK_HEAD_BYTES. True when it is a head of this version with a good checksum; the rest is
  * for the caller to compare. */

@@ -179,7 +179,8 @@ static Status write_pieces(const char *path, const Pieces *pieces) {
     return status;
 }
 
-static Status write_file(CheckpointWriter *writer, LogPosition floor, const char *path) {
+/* The file goes to path, or else to out. */
+static Status write_file(CheckpointWriter *writer, LogPosition floor, const char *path, Buf *out) {
     CipherHead cipher_head;
     Status status = writer->cipher ? encrypt(writer, &cipher_head) : OK;
     if (status != OK)
@@ -199,7 +200,10 @@ static Status write_file(CheckpointWriter *writer, LogPosition floor, const char
         if (writer->parts.at[i].len)
             vec_push(&pieces, ((struct iovec){writer->parts.at[i].ptr, writer->parts.at[i].len}));
     complete_head(&head, &pieces);
-    status = write_pieces(path, &pieces);
+    if (path)
+        status = write_pieces(path, &pieces);
+    for (size_t i = 0; !path && i < pieces.len; i++)
+        buf_append_bytes(out, pieces.at[i].iov_base, pieces.at[i].iov_len);
     vec_done(&pieces);
     return status;
 }
@@ -285,7 +289,7 @@ Status checkpoint_finish(CheckpointWriter *writer, LogPosition floor,
     CLEANUP(path_free)
     char *path = path_numbered(writer->dir, "checkpoint.", writer->generation, "");
     Generations generations = {0};
-    Status status = write_file(writer, floor, temporary);
+    Status status = write_file(writer, floor, temporary, NULL);
     if (status == OK)
         status = disk_rename(temporary, path);
     if (status != OK && disk_remove(temporary) != OK)
@@ -406,6 +410,53 @@ static Status read_checkpoint(const char *path, const Cipher *cipher, Content *o
                                        walk_entries(&content.head, content.entries, NULL, NULL));
     *out_content = content;
     return OK;
+}
+
+LogPosition checkpoint_floor_in(Slice bytes) {
+    FileHead head;
+    if (bytes.len < sizeof head)
+        return 0;
+    memcpy(&head, bytes.ptr, sizeof head);
+    return judge_head(&head) == OK ? head.floor : 0;
+}
+
+typedef struct Rewriting {
+    CheckpointWriter *writer;
+    CheckpointCopy *copy;
+    void *cookie;
+} Rewriting;
+
+static void on_rewritten(void *cookie, uint32_t group, uint64_t index, Slice state) {
+    const Rewriting *rewriting = cookie;
+    rewriting->copy(rewriting->cookie, rewriting->writer, group, index, state);
+}
+
+Status checkpoint_rewrite(Slice file, const Cipher *cipher, CheckpointCopy *copy, void *cookie,
+                          Buf *out) {
+    Content content = {0};
+    uint64_t checksum;
+    Status status = checkpoint_check_head(file, file.len, &checksum);
+    if (status != OK)
+        return status;
+    const Slice body = slice_from_at(file, sizeof content.head);
+    if (checksum != hash_checksum(body.ptr, body.len))
+        return ERR_CORRUPT;
+    memcpy(&content.head, file.ptr, sizeof content.head);
+    content.body = mem_try_alloc(body.len);
+    if (!content.body)
+        return ERR_MEMORY;
+    content.len = body.len;
+    memcpy(content.body, body.ptr, body.len);
+    Rewriting rewriting = {checkpoint_begin("", content.head.generation), copy, cookie};
+    checkpoint_encrypt(rewriting.writer, is_encrypted(&content.head) ? cipher : NULL);
+    status = decrypt(&content, cipher);
+    if (status == OK && !walk_entries(&content.head, content.entries, on_rewritten, &rewriting))
+        status = content.is_sealed ? ERR_DENIED : ERR_CORRUPT;
+    mem_free(content.body);
+    if (status == OK)
+        status = write_file(rewriting.writer, content.head.floor, NULL, out);
+    checkpoint_abandon(rewriting.writer);
+    return status;
 }
 
 Status checkpoint_read(const char *dir, uint64_t generation, const Cipher *cipher, EachState *each,

@@ -63,6 +63,14 @@ bool checkpoint_has_older(const char *dir, uint64_t generation);
  * it is not as long as it says; ERR_VERSION. */
 enum { CHECKPOINT_HEAD_BYTES = 56 };
 MUST_CHECK Status checkpoint_check_head(Slice head, uint64_t file_bytes, uint64_t *out_checksum);
+/* The floor in such a head; 0 if that is not good. */
+LogPosition checkpoint_floor_in(Slice head);
+/* Appends to out a checkpoint like the one in `file`, with the states that copy adds to `to`. It is
+ * called for each group. ERR_CORRUPT, ERR_VERSION, ERR_MEMORY; ERR_DENIED: cipher is not its. */
+typedef void CheckpointCopy(void *cookie, CheckpointWriter *to, uint32_t group, uint64_t index,
+                            Slice state);
+MUST_CHECK Status checkpoint_rewrite(Slice file, const Cipher *cipher, CheckpointCopy *copy,
+                                     void *cookie, Buf *out);
 /* Moves a damaged one to <dir>/bad. */
 void checkpoint_set_aside(const char *dir, uint64_t generation);
 /* Undoes that. */

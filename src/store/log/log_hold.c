@@ -1,5 +1,6 @@
 #include "store/log/log_hold.h"
 
+#include "base/arith.h"
 #include "base/log.h"
 #include "store/log/log_private.h"
 #include "store/log/log_space.h"
@@ -26,6 +27,16 @@ bool log_hold_is_broken(const Log *log) {
 
 uint64_t log_held_bytes(const Log *log) {
     return atomic_count_get(&log->hold.bytes);
+}
+
+bool log_hold_is_near_room(const Log *log) {
+    const uint64_t held = log_held_bytes(log);
+    const uint64_t free_bytes = minus_or_zero(log_capacity(log), log_file_bytes(log));
+    const uint64_t kept_free =
+        atomic_count_get(&log->tight_room) + atomic_count_get(&log->free_for_spares);
+
+    /* Each further byte that is held takes one of the free space, and needs another. */
+    return held >= log_size_goal(log) / SIZE_GOAL_SHARE / 2 || free_bytes < 3 * held + kept_free;
 }
 
 bool log_hold_wants(const Log *log, uint64_t segment) {

@@ -18,6 +18,8 @@ void log_hold_note_corrupt(Log *log, uint64_t segment);
 /* One of those segments was recycled, and none is held until a later one is named. */
 bool log_hold_is_broken(const Log *log);
 uint64_t log_held_bytes(const Log *log);
+/* Any thread. The hold has half of what max_file_store or the volume allow it. */
+bool log_hold_is_near_room(const Log *log);
 /* Any thread. That segment is held once it is dead. */
 bool log_hold_wants(const Log *log, uint64_t segment);
 

@@ -99,7 +99,8 @@ static void note_after(Restoring *restoring, const Record *record) {
     if (changes_state_without_index(record) &&
         restoring->latest_ns - restoring->cut_ns < CHECKPOINT_NS_MAX)
         restoring->needs_finished_checkpoint = true;
-    if (record_is_note(record) || map64_get(&restoring->after, record->group))
+    if (record_is_note(record) || record->group == RECORD_FILLER_GROUP ||
+        map64_get(&restoring->after, record->group))
         return;
     void *index = (void *)(uintptr_t)record->index;
     map64_put(&restoring->after, record->group, index);

@@ -6,6 +6,7 @@ store_sources += files(
   'backup_recall.c',
   'backup_restore.c',
   'kept_file.c',
+  'left_out.c',
   'needed_positions.c',
   'shared_space.c',
   'store_access.c',

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "journal/maintenance/share.h"
+#include "stream/config/settings.h"
 #include "stream/message/copy_entry.h"
 
 static BlobTable *table_of(const Stream *stream) {
@@ -35,7 +36,8 @@ void stream_blobs_configure(Stream *stream) {
     size_t min = options->blob_bytes_min ? options->blob_bytes_min : BLOB_PAYLOAD_MIN;
     bool is_on = table_of(stream) && stream_is_file(stream) && options->is_deduplicated &&
                  jetstream_limits(options, account_index(stream->account))->is_deduplicated &&
-                 !looks_at_payloads(config) && !is_off_in_metadata(config);
+                 !looks_at_payloads(config) && !is_off_in_metadata(config) &&
+                 settings_want_backups(config); /* a backup has every blob */
     /* The streams of all accounts that this server lacks are parked in the system account. */
     bool is_parked = account_of(stream) == JETSTREAM_SYSTEM_ACCOUNT;
     stream->blobs->bytes_min = is_on && !stream->is_replicated ? min : SIZE_MAX;

@@ -122,6 +122,7 @@ static void add_changed_fields(Buf *names, StreamConfig old, StreamConfig config
 static void add_changed_metadata(Buf *names, const StreamConfig *old, const StreamConfig *config) {
     static const Slice settings[] = {LIT(AUDIT_KEY),
                                      READ_REPLICAS_KEY,
+                                     LIT(BACKUP_KEY),
                                      LIT(EVICT_KEY),
                                      LIT(KEEP_EDITS_KEY),
                                      LIT(SEQUENCE_JUMP_KEY),

@@ -74,6 +74,11 @@ bool setting_is_valid_flag(const StreamConfig *config, Slice key) {
     return !value.len || slice_equal(value, LIT("true")) || slice_equal(value, LIT("false"));
 }
 
+bool settings_want_backups(const StreamConfig *config) {
+    return !slice_equal(metadata_get(config->metadata, config->metadata_count, LIT(BACKUP_KEY)),
+                        LIT("false"));
+}
+
 void settings_apply_eviction(StreamConfig *config) {
     const Slice value = metadata_get(config->metadata, config->metadata_count, LIT(EVICT_KEY));
 

@@ -8,6 +8,8 @@
 
 /* "true" or "false": the stream has discard old or new, whatever a request says. */
 #define EVICT_KEY "holdwater.evict"
+/* "false": backups leave out the stream's messages and consumers. */
+#define BACKUP_KEY "holdwater.backup"
 /* "true": the system user has scaled the stream. A request without the key keeps its replicas. */
 #define REPLICATED_KEY LIT("holdwater.replicated")
 /* "true": a request without the key keeps the replicas, the placement and max_bytes. */
@@ -37,6 +39,8 @@ void settings_keep(Metadata asked, const MetaPair *old, size_t old_count, Reques
 
 /* config lacks the key, or it says "true" or "false". */
 bool setting_is_valid_flag(const StreamConfig *config, Slice key);
+/* By BACKUP_KEY. */
+bool settings_want_backups(const StreamConfig *config);
 /* Sets config's discard policy by EVICT_KEY, if it has that. */
 void settings_apply_eviction(StreamConfig *config);
 /* As stream_config_equal, but the keys that begin with "_nats." count too. */

@@ -32,7 +32,7 @@ ApiError config_refuse(const Check *check, unsigned code, const char *format, ..
 }
 
 static ApiError check_names(Check *check) {
-    static const char *const flags[] = {EVICT_KEY, SEQUENCE_JUMP_KEY, KEEP_EDITS_KEY};
+    static const char *const flags[] = {EVICT_KEY, SEQUENCE_JUMP_KEY, KEEP_EDITS_KEY, BACKUP_KEY};
     const StreamConfig *config = check->config;
     size_t metadata_bytes = 0;
 
