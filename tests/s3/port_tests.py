@@ -4,19 +4,17 @@ import contextlib
 import fcntl
 import http.client
 import json
-import os
 import re
-import shutil
 import signal
 import socket
 import ssl
 import subprocess
-import sys
 import tempfile
 from pathlib import Path
 
 from lib.certs import Certs
 from lib.paths import ROOT
+from lib.run_script import try_run
 from lib.s3.deployments import ACCOUNTS, PASSWORD, USER, Skip, running
 from lib.s3.port import reload, text_of
 from lib.server import HANG_S, Server, free_port, until
@@ -331,35 +329,6 @@ ln -s "$4" node_modules
 echo "$3" >flags.mjs
 head -n 1 <(node flags.mjs)
 """
-
-
-def try_run(context, commands, *arguments):
-    """Returns what the commands print, and that with all logs."""
-    unshare = ["unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child"]
-    trial = subprocess.run([*unshare, "ip", "link", "set", "lo", "up"], check=False, capture_output=True, text=True)
-    if trial.returncode != 0:
-        raise Skip(f"no network namespaces: {trial.stderr}")
-    with tempfile.TemporaryDirectory() as name:
-        folder = Path(name)
-        (folder / "tools").mkdir()
-        for script in "run", "tools/local-cluster", "tools/s3-hint":
-            shutil.copy(ROOT / script, folder / script)
-        for step in "install", "build":
-            (folder / "tools" / step).symlink_to(shutil.which("true"))
-        (folder / "build-dev/src/server").mkdir(parents=True)
-        (folder / "build-dev/src/server/holdwater").symlink_to(context.binary)
-        done = subprocess.run(
-            [*unshare, "bash", "-ec", commands, "try", *arguments],
-            cwd=folder,
-            env=os.environ | {"HOME": name, "PATH": f"{os.path.dirname(sys.executable)}:{ROOT}/.deps:{os.environ['PATH']}"},
-            check=False,
-            capture_output=True,
-            text=True,
-            timeout=HANG_S,
-        )
-        told = done.stdout + done.stderr + (folder / "run.log").read_text()
-        assert done.returncode == 0, told
-        return done.stdout, told
 
 
 @test()
