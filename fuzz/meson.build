@@ -38,6 +38,7 @@ foreach name : [
   'redis_fuzz',
   'redis_request_fuzz',
   'renaming_fuzz',
+  'resp_parse_fuzz',
   's2_fuzz',
   's3_aws_chunked_fuzz',
   's3_conditions_fuzz',

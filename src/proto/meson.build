@@ -93,3 +93,5 @@ proto_tests = [
 foreach name : proto_tests
   test(name, executable(name, name + '.c', dependencies: [proto_dep, cmocka]), suite: 'unit')
 endforeach
+test('resp_parse_test', executable('resp_parse_test', 'redis/resp_parse_test.c',
+  dependencies: [proto_dep, cmocka]), suite: 'unit')

@@ -5,6 +5,7 @@ import urllib.request
 
 from lib.resp.valkey import Valkey
 from lib.resp.wire import Error, encode
+from lib.run_script import try_run
 from lib.server import HANG_S, until
 from run import test
 
@@ -20,6 +21,10 @@ AS_IN_VALKEY = [
     b"*1\r\n+PING\r\n",
     b"*1\r\n$4\r\nPINGxx",
     b"*3000000000\r\n",
+    b"*1\rx$4\r\nPING\r\n",
+    b"*1\r\n$4\rxPING\r\n",
+    b'ECHO """a"""\r\nECHO a"b c"d\r\n',
+    b"FUNCTION FLUSH\r\nFUNCTION FLUSH async\r\nFUNCTION FLUSH x\r\n",
     b"*1\r\n$2000000000\r\n",
     b'ECHO "open\r\n',
     b"NOSUCH a b\r\nGET\r\nSELECT 16\r\nSELECT -1\r\nSELECT x\r\nSELECT 1\r\nGET k\r\n",
@@ -32,7 +37,7 @@ AS_IN_VALKEY = [
     b"SELECT 2\r\nSET r 1\r\nCLIENT SETNAME x\r\nMULTI\r\nRESET\r\nEXEC\r\nGET r\r\nCLIENT GETNAME\r\n",
     b"HELLO 4\r\nHELLO x\r\nHELLO 3 NOSUCH\r\nHELLO 3 AUTH a\r\nHELLO 3 SETNAME 'a b'\r\nGET none\r\nAUTH a b c\r\n",
     b"CLIENT SETNAME 'a b'\r\nCLIENT SETNAME\r\nCLIENT SETNAME a\r\nCLIENT GETNAME\r\nCLIENT SETINFO x y\r\n",
-    b"WAIT 0 0\r\nWAIT x 0\r\nWAIT 0 x\r\nWAIT 0 -1\r\nROLE\r\nFLUSHALL x\r\n",
+    b"WAIT 0 0\r\nWAIT x 0\r\nWAIT 0 x\r\nWAIT 0 -1\r\nROLE\r\nREADONLY\r\nREADWRITE\r\nFLUSHALL x\r\n",
     b"COMMAND GETKEYS MSET a 1 b 2\r\nCOMMAND GETKEYS PING\r\nCOMMAND GETKEYS X\r\nCOMMAND INFO nosuch\r\n",
     b"CONFIG GET nosuch\r\nCONFIG GET DATABASE?\r\nCONFIG GET maxmemory-policy\r\nCONFIG GET\r\nINFO nosuch\r\n",
 ]
@@ -210,3 +215,24 @@ def without_a_leader_a_connection_closes_after_its_earlier_replies(context):
         servers[2].kill()
         client.send_bytes(encode("PING") + encode("INCR", "k") + encode("PING"))
         assert client.until_closed() == b"+PONG\r\n"
+
+
+# Another program has port 6379. The last port that is printed is asked.
+TRY_RUN = r"""
+ip link set lo up
+python -c 'import signal, socket; s = socket.create_server(("127.0.0.1", 6379)); open("taken", "w"); signal.pause()' &
+until [ -e taken ]; do sleep 0.05; done
+./run $1 -sd "$PWD/data" 2>run.log &
+until grep -qE 'Ctrl-C stops|Server is ready' run.log; do kill -0 $!; sleep 0.05; done
+grep '^Redis:' run.log
+exec 3<>"/dev/tcp/127.0.0.1/$(sed -n 's/^Redis:.*://p' run.log)"
+printf 'INCR n\r\nQUIT\r\n' >&3
+cat <&3
+"""
+
+
+@test()
+def run_opens_and_prints_the_first_free_Redis_ports(context):
+    printed, told = try_run(context, TRY_RUN, "" if context.servers == 1 else "--cluster")
+    urls = [f"redis://127.0.0.1:{port}" for port in range(6380, 6380 + context.servers)]
+    assert printed.split() == ["Redis:", *urls, ":1", "+OK"], told

@@ -29,6 +29,7 @@ static RedisConnection *attach(Client *client) {
     connection->worker = &connection->port->workers[connection->conn->home->index];
     list_push_back(&connection->worker->connections, &connection->link);
     (void)atomic_count_add(&connection->port->connections, 1);
+    (void)atomic_count_add(&connection->port->total_connections, 1);
     return connection;
 }
 
@@ -144,22 +145,30 @@ static bool is_of_http(Slice name) {
 static bool act(RedisConnection *connection, const RespRequest *request) {
     const RedisArgs args = {request->args.at, request->args.len};
 
-    if (connection->admitted_bytes) {
+    worker_spend(connection->conn->home, UNITS_PER_REQUEST + request->size / BYTES_PER_UNIT);
+    if (args.len == 0) {
         connection->admitted_bytes = connection->unfinished_bytes = 0;
         redis_count_kept(connection);
-    }
-    worker_spend(connection->conn->home, UNITS_PER_REQUEST + request->size / BYTES_PER_UNIT);
-    if (args.len == 0)
         return true;
+    }
     if (is_of_http(args.at[0])) {
         CLIENT_LOG(connection->client, LOG_WARN, "Closing a connection that sends HTTP");
         client_close(connection->client, CLOSE_PROTOCOL_VIOLATION, NULL);
         return false;
     }
-    if (!redis_dispatch(connection, args, request->size))
+    const size_t unfinished = connection->unfinished_bytes;
+    connection->unfinished_bytes = 0; /* A MULTI would count these bytes a second time. */
+    if (!redis_dispatch(connection, args, request->size)) {
+        connection->unfinished_bytes = unfinished;
         return false;
+    }
+    if (connection->admitted_bytes) {
+        connection->admitted_bytes = 0;
+        redis_count_kept(connection);
+    }
     client_count_in(connection->client, request->size);
-    connection->worker->stats.commands++;
+    atomic_count_set(&connection->worker->commands,
+                     atomic_count_get(&connection->worker->commands) + 1);
     return true;
 }
 
@@ -188,7 +197,7 @@ static bool may_read(RedisConnection *connection) {
         connection->pipeline.ends_call || redis_call_is_full(&connection->pipeline.call))
         return false;
     if (conn->pending_bytes > STRANGER_OUTPUT_BYTES_MAX && !client_user(connection->client))
-        conn_close(conn, CONN_END_PENDING_BYTES);
+        client_close(connection->client, CLOSE_PENDING_BYTES, NULL);
     else if (redis_is_behind(connection))
         conn_pause_reading(conn, PAUSE_OUTPUT);
     else

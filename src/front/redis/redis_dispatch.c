@@ -19,7 +19,7 @@ typedef struct PortCommand {
     unsigned flags;
 } PortCommand;
 
-static RedisHandler run_quit, run_wait;
+static RedisHandler run_function, run_quit, run_read_mode, run_wait;
 
 static const PortCommand PORT_COMMANDS[REDIS_COMMAND_COUNT] = {
     [REDIS_COMMAND_auth] = {redis_run_auth, NOT_IN_MULTI},
@@ -29,10 +29,13 @@ static const PortCommand PORT_COMMANDS[REDIS_COMMAND_COUNT] = {
     [REDIS_COMMAND_discard] = {redis_run_discard, PASSES_CALL | ACTS_ON_MULTI},
     [REDIS_COMMAND_exec] = {redis_run_exec, PASSES_CALL | ACTS_ON_MULTI},
     [REDIS_COMMAND_flushall] = {redis_run_flushall, ACTS_ON_MULTI},
+    [REDIS_COMMAND_function] = {run_function},
     [REDIS_COMMAND_hello] = {redis_run_hello, NOT_IN_MULTI},
     [REDIS_COMMAND_info] = {redis_run_info},
     [REDIS_COMMAND_multi] = {redis_run_multi, PASSES_CALL | ACTS_ON_MULTI},
     [REDIS_COMMAND_quit] = {run_quit, ACTS_ON_MULTI},
+    [REDIS_COMMAND_readonly] = {run_read_mode},
+    [REDIS_COMMAND_readwrite] = {run_read_mode},
     [REDIS_COMMAND_reset] = {redis_run_reset, ACTS_ON_MULTI},
     [REDIS_COMMAND_role] = {redis_run_role},
     [REDIS_COMMAND_select] = {redis_run_select},
@@ -45,6 +48,22 @@ static void run_quit(RedisConnection *connection, RedisArgs args, RespOut out) {
     resp_write_ok(out);
     redis_send(connection, out);
     client_close(connection->client, CLOSE_CLIENT, NULL);
+}
+
+/* There are no functions, so FLUSH has nothing to do. Test suites send it to clean a server. */
+static void run_function(RedisConnection *connection, RedisArgs args, RespOut out) {
+    if (!redis_is_word(args.at[1], "flush"))
+        redis_refuse_subcommand(connection, args, out);
+    else if (args.len > 3 || (args.len == 3 && !redis_is_word(args.at[2], "sync") &&
+                              !redis_is_word(args.at[2], "async")))
+        resp_write_error(out, LIT("ERR FUNCTION FLUSH only supports SYNC|ASYNC option"));
+    else
+        resp_write_ok(out);
+}
+
+/* READONLY allows stale reads, and the port makes none. redis-cli sends it for --bigkeys. */
+static void run_read_mode(RedisConnection *connection, RedisArgs args, RespOut out) {
+    resp_write_ok(out);
 }
 
 /* A write is answered only once a majority has it, so there is nothing to wait for. The reply

@@ -52,16 +52,24 @@ static void write_memory(const RedisConnection *connection, const RedisSizes *si
     buf_printf(out, "maxmemory_policy:%s\r\n", policy_of(sizes->selected));
 }
 
-static void write_persistence(const RedisConnection *connection, const RedisSizes *sizes, Buf *out) {
+static void write_persistence(const RedisConnection *connection, const RedisSizes *sizes,
+                              Buf *out) {
     buf_append_lit(out, "loading:0\r\nasync_loading:0\r\nrdb_bgsave_in_progress:0\r\n"
                         "aof_enabled:1\r\naof_rewrite_in_progress:0\r\n");
 }
 
 static void write_stats(const RedisConnection *connection, const RedisSizes *sizes, Buf *out) {
-    buf_append_lit(out, "sync_full:0\r\nsync_partial_ok:0\r\nsync_partial_err:0\r\n");
+    const RedisPort *port = connection->port;
+    unsigned long long commands = 0;
+
+    for (unsigned i = 0; i < port->home->count; i++)
+        commands += atomic_count_get(&port->workers[i].commands);
+    buf_printf(out, "total_connections_received:%llu\r\ntotal_commands_processed:%llu\r\n",
+               (unsigned long long)atomic_count_get(&port->total_connections), commands);
 }
 
-static void write_replication(const RedisConnection *connection, const RedisSizes *sizes, Buf *out) {
+static void write_replication(const RedisConnection *connection, const RedisSizes *sizes,
+                              Buf *out) {
     buf_append_lit(out, "role:master\r\nconnected_slaves:0\r\nmaster_repl_offset:0\r\n");
 }
 
@@ -167,7 +175,8 @@ static void write_value(const RedisConnection *connection, const RedisSizes *siz
     if (which < POLICY)
         redis_write_digits(out, numbers[which]);
     else
-        redis_write_text(out, which == POLICY ? policy_of(sizes->selected) : PARAMETERS[which].value);
+        redis_write_text(out,
+                         which == POLICY ? policy_of(sizes->selected) : PARAMETERS[which].value);
 }
 
 static void write_config(const RedisConnection *connection, const RedisSizes *sizes,

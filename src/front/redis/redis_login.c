@@ -82,7 +82,7 @@ static void log_in(RedisConnection *connection, RedisLoginKind kind, Slice user,
 }
 
 bool redis_log_in_unasked(RedisConnection *connection, RedisLoginKind kind) {
-    if (connection->login.has_tried_unasked)
+    if (connection->login.has_tried_unasked || connection->login.kind != REDIS_LOGIN_NONE)
         return false;
     connection->login.has_tried_unasked = true;
     log_in(connection, kind, (Slice){0}, (Slice){0});

@@ -131,6 +131,8 @@ static void on_answer(RedisCall *call, const RedisAnswer *answer) {
     connection->multi.has_failed_watch |= pipeline->ends_with_watch && answer->watched.len == 0;
     pipeline->ends_call = pipeline->ends_with_watch = false;
     buf_done(&pipeline->later);
+    if (call->units.cap > REDIS_SMALL_BYTES) /* An idle connection keeps little. */
+        redis_call_done(call);
     client_resume(connection->client);
 }
 

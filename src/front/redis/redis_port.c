@@ -68,7 +68,7 @@ void redis_port_add_stats(const RedisPort *port, const Worker *here, RedisStats 
     const RedisStats *own = &port->workers[here->index].stats;
 
     sum->connections = atomic_count_get(&port->connections);
-    sum->commands += own->commands;
+    sum->commands += atomic_count_get(&port->workers[here->index].commands);
     sum->lost_calls += own->lost_calls;
     sum->unknown_commands += own->unknown_commands;
     for (size_t id = 0; id < REDIS_COMMAND_COUNT; id++)

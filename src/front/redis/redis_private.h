@@ -17,17 +17,18 @@ typedef struct RedisWorker {
     Worker *home;
     RedisPort *port;
     RedisSettings settings;
-    List connections; /* They have sent something. */
-    RedisStats stats;
-    RespRequest request; /* It is the one that is being acted on. */
-    Buf reply;           /* See redis_out. */
+    List connections;     /* They have sent something. */
+    RedisStats stats;     /* Its first two stay 0. */
+    AtomicCount commands; /* INFO reads it on any worker. */
+    RespRequest request;  /* It is the one that is being acted on. */
+    Buf reply;            /* See redis_out. */
 } RedisWorker;
 
 struct RedisPort {
     Worker *home;
     RedisFacts facts;
     uint64_t start_ns;
-    AtomicCount connections;
+    AtomicCount connections, total_connections;
     RedisWorker workers[]; /* by index */
 };
 

@@ -6,6 +6,8 @@
 /* The line of a length has its type, a sign, 19 digits and the line end. */
 enum { LENGTH_LINE_BYTES_MAX = 23, PLAIN_DIGITS_MAX = 18 };
 
+#define BAD_LINE_END "invalid CRLF in request"
+
 bool resp_parse_integer(Slice text, int64_t *out_value) {
     const bool is_negative = text.len && text.ptr[0] == '-';
     const Slice digits = slice_from_at(text, is_negative);
@@ -65,6 +67,15 @@ static RespParse refuse_type(RespRequest *out, char type) {
     return RESP_MALFORMED;
 }
 
+/* The line of a length begins at data, and is malformed. */
+static RespParse refuse_length(Slice data, RespRequest *out, const char *why) {
+    const Slice line = slice_first(data, LENGTH_LINE_BYTES_MAX);
+    const size_t next = slice_find(line, '\r') + 1;
+
+    return fail(out, RESP_MALFORMED,
+                next < line.len && line.ptr[next] != '\n' ? BAD_LINE_END : why);
+}
+
 static RespParse read_count(RespParser *parser, Slice data, RespRequest *out) {
     size_t at = 0;
     int64_t count = 0;
@@ -73,7 +84,7 @@ static RespParse read_count(RespParser *parser, Slice data, RespRequest *out) {
     if (parse == RESP_MORE)
         return need(out, data.len + 1);
     if (parse != RESP_PARSED)
-        return fail(out, parse, "invalid multibulk length");
+        return refuse_length(data, out, "invalid multibulk length");
     if (count > RESP_ARGS_MAX)
         return fail(out, RESP_TOO_LARGE, "invalid multibulk length");
     if (parser->is_stranger && count > RESP_STRANGER_ARGS_MAX)
@@ -95,7 +106,7 @@ static inline RespParse read_bulk(RespParser *parser, Slice data, RespRequest *o
     if (parse == RESP_MORE)
         return need(out, data.len + 1);
     if (parse != RESP_PARSED || length < 0)
-        return fail(out, RESP_MALFORMED, "invalid bulk length");
+        return refuse_length(slice_from_at(data, parser->checked), out, "invalid bulk length");
     const size_t end = at + (size_t)length + 2;
     if (end > parser->bytes_max)
         return fail(out, RESP_TOO_LARGE, "invalid bulk length");
@@ -104,7 +115,7 @@ static inline RespParse read_bulk(RespParser *parser, Slice data, RespRequest *o
     if (end > data.len)
         return need(out, end);
     if (data.ptr[end - 2] != '\r' || data.ptr[end - 1] != '\n')
-        return fail(out, RESP_MALFORMED, "invalid CRLF in request");
+        return fail(out, RESP_MALFORMED, BAD_LINE_END);
     vec_push(&out->args, slice_from(data.ptr + at, (size_t)length));
     parser->checked = end;
     parser->args_left--;

@@ -32,7 +32,7 @@ typedef enum RespParse {
     RESP_PARSED,    /* The request is whole, and has size bytes. */
     RESP_MORE,      /* It has at least size bytes. The next call gets the same bytes and more. */
     RESP_MALFORMED, /* Nothing more can be read. The request's text is the error. */
-    RESP_TOO_LARGE, /* The same holds. */
+    RESP_TOO_LARGE, /* It is refused in the same way. */
 } RespParse;
 
 /* This reads the request that data begins with. data is not empty. */
