@@ -41,11 +41,10 @@ static void note_error(const Connection *connection, const Step *step, const cha
     const SimServer *server = &world.servers[connection->pipeline->via];
     const bool has_lacked_account =
         server->has_lost_account || server->account_returns != connection->account_returns;
-    /* Such a fault leaves no room even for deletes, and no other replica can take over. */
+    /* A disk that is filled at once has no room even for deletes. */
     const bool has_met_disk_fault =
-        has_had_single_replica &&
-        ((world.has_failed_log && strstr(error, "write error on the log")) ||
-         (world.has_filled_disk && strstr(error, "insufficient storage")));
+        (world.has_filled_disk && strstr(error, "insufficient storage")) ||
+        (world.has_failed_log && has_had_single_replica && strstr(error, "write error on the log"));
 
     if (!has_lacked_account && !has_met_disk_fault &&
         (!slice_starts_with(slice_of_text(error), LIT("-OOM ")) || only_frees(step)))

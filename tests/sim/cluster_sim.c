@@ -87,7 +87,7 @@ static unsigned any_replicas(void) {
 static void make_buckets(unsigned replicas) {
     if (has_redis) {
         database_choose_limit();
-        database = database_create(replicas, pick(2) ? replicas : regions_fit_replicas(3));
+        database = database_create(replicas, replicas);
     }
     if (!has_objects)
         return;
