@@ -15,4 +15,5 @@ jetstream_sources += files(
   'watch.c',
   'writes.c',
 )
+subdir('collection')
 subdir('commands')
