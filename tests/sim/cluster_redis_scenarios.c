@@ -415,25 +415,29 @@ static void first_writes_create_the_database(void) {
     finish_with((const char *[]){"4", "5", "6"}[world.count - 3]);
 }
 
-/* Keys from k0 on are set until one is refused. */
+/* Keys from k1 on are set and counted until one is refused. */
 static void fill_and_drain(size_t value_bytes) {
     enum { KEYS_MAX = 200 };
+    const Pipeline *multi;
     Buf commands = {0};
-    char key[16];
+    char key[16], replies[32];
+    unsigned count = 0;
 
-    for (unsigned i = 0;; i++) {
-        (void)snprintf(key, sizeof key, "k%u", i);
-        const Pipeline *set = pipeline_send(c, set_large(key, value_bytes));
-        if (pipeline_wait(set) != PIPELINE_ANSWERED || i == KEYS_MAX)
+    do {
+        (void)snprintf(key, sizeof key, "k%u", ++count);
+        buf_clear(&commands);
+        buf_printf(&commands, "MULTI|INCR count|%s|EXEC", set_large(key, value_bytes));
+        multi = pipeline_send(c, buf_text(&commands));
+        if (pipeline_wait(multi) != PIPELINE_ANSWERED || count == KEYS_MAX)
             seed_fail("no write gets an error");
-        if (set->replies.at[0][0] == '-')
-            break;
-    }
-    buf_printf(&commands, "MULTI|INCR n|%s|EXEC|EXISTS %s|GET n|DEL k0|EXISTS k0",
-               set_large(key, value_bytes), key);
-    ask(c, buf_text(&commands), "-OOM|0|1|1|0");
+    } while (multi->replies.at[0][0] != '-');
+    pipeline_expect(multi, "-OOM");
+    buf_clear(&commands);
+    buf_printf(&commands, "GET count|EXISTS %s|DEL k1|EXISTS k1", key);
+    (void)snprintf(replies, sizeof replies, "%u|0|1|0", count - 1);
+    ask(c, buf_text(&commands), replies);
     buf_done(&commands);
-    ask(b, "DEL k1", "1");
+    ask(b, "DEL k2", "1");
 }
 
 static void database_fills_its_bucket(void) {
@@ -445,13 +449,16 @@ static void database_fills_its_bucket(void) {
 }
 
 static void fill_and_drain_disks(void) {
-    enum { ROOM_BYTES = 4 * 1024 * 1024 };
+    enum { ROOM_BYTES = 4 * 1024 * 1024, VALUE_BYTES = 50 * 1000 };
 
     for (unsigned n = 0; n < world.count; n++) {
         machine_enter(n);
         disk_sim_set_capacity(disk_sim_used() + ROOM_BYTES);
     }
-    fill_and_drain(50 * 1000);
+    /* A log may refuse the first write after its volume has shrunk. */
+    (void)pipeline_wait(pipeline_send(c, set_large("first", VALUE_BYTES)));
+    world_run(FAILOVER_MS);
+    fill_and_drain(VALUE_BYTES);
     ask(b, "FLUSHDB|GET n", "OK|nil");
     fault_heal_all();
 }
