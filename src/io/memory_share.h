@@ -13,6 +13,7 @@ typedef enum ShareKind {
     SHARE_HELD,         /* publishes that wait in their streams, and large API requests */
     SHARE_OPEN_PENDING, /* pending acks that are not packed */
     SHARE_REDIS_OPEN,   /* the MULTIs, WATCHes and unfinished requests of Redis clients */
+    SHARE_ANSWERS,      /* large answers of leaders, on their way to their callers */
     /* These two are not taken yet, and count as needed (store_memory.h). */
     PROMISED_TO_CONSUMERS,
     PROMISED_TO_PENDING,

@@ -4,6 +4,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "catalog/route/call_route.h"
+#include "io/memory_share.h"
 #include "object/bucket/rules_call.h"
 #include "object/call_admission.h"
 #include "object/object_fence.h"
@@ -67,12 +68,23 @@ OpenCall *open_call_new(JetStream *js, const Account *account, const ObjectVerb 
     return open;
 }
 
+static size_t counted_answer_bytes(const Attempt *attempt) {
+    const size_t bytes = attempt->answer.message.body.len;
+    return bytes >= SHARE_LARGE_BLOCK_BYTES ? bytes : 0;
+}
+
+static void forget_answer(Attempt *attempt) {
+    if (counted_answer_bytes(attempt))
+        memory_share_give(SHARE_ANSWERS, counted_answer_bytes(attempt));
+    kept_message_done(&attempt->answer);
+}
+
 void open_call_free(OpenCall *open) {
     if (open->waiter)
         open->waiter->open = NULL;
     list_remove(&open->link);
     kept_message_done(&open->request);
-    kept_message_done(&open->attempt.answer);
+    forget_answer(&open->attempt);
     object_memory_give(POOL_CALLS, open->memory_bytes);
     mem_free(open);
 }
@@ -81,8 +93,10 @@ void open_call_note(OpenCall *open, AttemptEnd end, ObjectResult result,
                     const ObjectMessage *answer) {
     Attempt *attempt = &open->attempt;
 
-    kept_message_done(&attempt->answer);
+    forget_answer(attempt);
     kept_message_init(&attempt->answer, result.reason, answer);
+    if (counted_answer_bytes(attempt))
+        memory_share_take(SHARE_ANSWERS, counted_answer_bytes(attempt));
     attempt->end = end;
     attempt->status = result.status;
 }
@@ -269,7 +283,7 @@ static void begin_attempt(JetStream *js, OpenCall *open) {
     ObjectResult refusal = check_service(js, open->account, verb_bucket_kind(open->verb));
     const bool is_first = !open->was_tried;
 
-    kept_message_done(&open->attempt.answer);
+    forget_answer(&open->attempt);
     open->attempt = (Attempt){0};
     open->was_tried = true;
     if (!open->history.may_have_stored && jetstream_has_level(js, RECOVERY_LEVEL))

@@ -1,5 +1,7 @@
 /* The verbs of Redis calls at a bucket's leader, and the calls that only read. */
+#include "io/memory_share.h"
 #include "redis/database_private.h"
+#include "stream/message/large_gets.h"
 #include "stream/message/stream_wait.h"
 
 enum {
@@ -60,6 +62,10 @@ static void run_read(ApiCall *call, Stream *stream, const ObjectMessage *message
     call->wait.done = on_read_may_go_on;
     if (worker_has_spent(call->home, TURN_BUDGETS_MAX)) {
         stream_wait_for_turn(stream, &call->wait);
+        return;
+    }
+    if (memory_share_is_short(SHARE_ANSWERS)) {
+        large_get_wait(stream, &call->wait);
         return;
     }
     if (database->round.phase == ROUND_PURGING || !request_parse(message->body, &request)) {

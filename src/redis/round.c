@@ -1,4 +1,5 @@
 /* The life of a round, from its pause to its answers. database_private.h has the steps. */
+#include "io/memory_share.h"
 #include "journal/store_memory.h"
 #include "redis/database_private.h"
 #include "store/format/delete_flag.h"
@@ -230,6 +231,10 @@ static void begin(Task *task) {
     Round *round = CONTAINER_OF(task, Round, task);
     Stream *stream = stream_of(round);
 
+    if (memory_share_is_short(SHARE_ANSWERS)) { /* Their workers take them in a moment. */
+        worker_run_next_turn(stream->group.home, task);
+        return;
+    }
     round->phase = ROUND_PAUSING;
     round->time_ns = stream_clock(stream);
     journal_queue_pause(stream->js->journal, &stream->group, &round->pause);

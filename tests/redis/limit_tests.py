@@ -133,6 +133,7 @@ FLOODS = {
     "many small arguments": b"*1000000\r\n$3\r\nDEL\r\n" + bulks(6000, 100),
     "several large arguments": b"*9\r\n$3\r\nDEL\r\n" + bulks(1, 20_000) + bulks(3, 200_000),
     "open MULTIs": encode("MULTI") + encode("SET", "k", b"v" * 10_000) * 60,
+    "unread replies": encode("GET", "large") * 20,
 }
 
 
@@ -142,7 +143,7 @@ def a_thousand_greedy_connections_stay_within_the_memory(context):
         raise Skip("a sanitizer has memory of its own")
     for what, flood in FLOODS.items():
         with small_server(context) as servers, servers.client() as other:
-            other.ok("SET", "n", 0)
+            other.ok("SET", "large", b"v" * 1_000_000)
             with crowd(servers, 1000) as clients:
                 pour(clients, flood)
                 assert other.pipeline([("MULTI",), ("INCR", "n"), ("EXEC",)])[-1] == [1], what
