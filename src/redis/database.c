@@ -20,23 +20,34 @@ static void init(ObjectState *state) {
     unit_init(&database->reader, database, bucket_of(state->stream));
     unit_init(&database->round.unit, database, bucket_of(state->stream));
     round_init(database);
-    refresh_init(database);
 }
 
 static void stop(ObjectState *state) {
-    round_stop(&CONTAINER_OF(state, Database, state)->round);
+    Database *database = CONTAINER_OF(state, Database, state);
+
+    sweep_forget(&database->sweep);
+    round_stop(&database->round);
+}
+
+static void on_removed(ObjectState *state, const MsgSlot *slot) {
+    sweep_on_removed(CONTAINER_OF(state, Database, state), slot);
 }
 
 static void done(ObjectState *state) {
     Database *database = CONTAINER_OF(state, Database, state);
 
     round_done(&database->round);
+    sweep_forget(&database->sweep);
     unit_done(&database->round.unit);
     unit_done(&database->reader);
     buf_done(&database->read_answer);
 }
 
-static const ObjectStateOps DATABASE_OPS = {sizeof(Database), init, stop, done};
+static const ObjectStateOps DATABASE_OPS = {sizeof(Database), init, stop, done, on_removed};
+
+Database *database_of(Stream *stream) {
+    return object_state_get(stream, &DATABASE_OPS);
+}
 
 /* ---- reads ---- */
 
@@ -54,7 +65,7 @@ static void on_read_may_go_on(Wait *wait, WaitEnd end) {
 
 /* The lead was confirmed after the call began, so each later state of the stream is new enough. */
 static void run_read(ApiCall *call, Stream *stream, const ObjectMessage *message) {
-    Database *database = object_state_get(stream, &DATABASE_OPS);
+    Database *database = database_of(stream);
     Unit *unit = &database->reader;
     const bool may_wait = call->wait.mark < READ_WAITS_MAX;
     Request request;
@@ -98,7 +109,7 @@ static void begin_read(ApiCall *call, Stream *stream, const ObjectMessage *messa
 }
 
 static void begin_write(ApiCall *call, Stream *stream, const ObjectMessage *message) {
-    Database *database = object_state_get(stream, &DATABASE_OPS);
+    Database *database = database_of(stream);
 
     call->wait.mark = 0;
     round_add(&database->round, call);
@@ -137,6 +148,10 @@ static const char *find_obstacle(const Stream *stream) {
     if (!has_subjects_of_bucket(stream))
         return "the bucket's stream lacks the subjects of a bucket, as after `holdwater move`";
     return NULL;
+}
+
+bool database_is_possible(const Stream *stream) {
+    return !find_obstacle(stream);
 }
 
 static ObjectResult check_bucket(Stream *stream, bool must_be_writable) {

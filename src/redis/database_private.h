@@ -18,13 +18,13 @@
 #include "io/timer.h"
 #include "journal/queued_pause.h"
 #include "object/object_store.h"
+#include "redis/collection/sweep.h"
 #include "redis/key_message.h"
 #include "redis/request.h"
 #include "redis/writes.h"
 #include "stream/write/batch/round_entry.h"
 #include "stream/write/object/object_state.h"
 
-typedef struct Database Database;
 typedef struct Round Round;
 
 enum {
@@ -42,6 +42,7 @@ typedef enum UnitState {
     UNIT_WAITS,     /* It is a read, and has begun to wait for the disk. */
     UNIT_POSTPONED, /* It needs a round, or the next one. */
     UNIT_UNSERVED,  /* The stream takes no writes now, and the sender should try again. */
+    UNIT_EVICTED, /* It has missed a page of the key in Unit.error, and runs again without that. */
 } UnitState;
 
 /* It runs one unit after the other. */
@@ -69,7 +70,14 @@ struct Unit {
     Buf subject;          /* It begins with the prefix, and has the key that was used last. */
     size_t prefix_len;
     Buf headers;
+    int64_t list_growth; /* It is the sum for all lists, in elements. */
+    uint64_t evicted_tree;
     StoredMsg read; /* The last value borrows from it. */
+
+    /* These belong to the command. */
+    struct Collection *collections;
+    Map collections_by_key;
+    size_t held_bytes;
 };
 
 typedef enum RoundPhase {
@@ -93,6 +101,7 @@ struct Round {
     RoundPhase phase;
     List waiting; /* ApiCall. Their connections and POOL_CALLS limit them. */
     Task task;
+    Timer timer;
     QueuedPause pause;
     int64_t time_ns; /* of its entry */
     Fiber *fiber;
@@ -115,7 +124,7 @@ struct Database {
     Buf read_answer;
     Round round;
     Map64 refreshes; /* refresh.c: sequence -> anything */
-    Timer refresh_timer;
+    Sweep sweep;
 };
 
 static inline void buf_reset(Buf *buf) {
@@ -127,6 +136,10 @@ static inline void buf_reset(Buf *buf) {
 /* ---- database.c ---- */
 
 extern const ObjectVerb REDIS_READ_VERB, REDIS_WRITE_VERB;
+
+Database *database_of(Stream *stream);
+/* The bucket's config allows Redis calls. */
+bool database_is_possible(const Stream *stream);
 
 /* ---- unit.c: the keys ---- */
 
@@ -147,12 +160,29 @@ Slice unit_subject_of(Unit *unit, Slice key);
 Key unit_read(Unit *unit, Slice subject);
 void unit_write(Unit *unit, Slice subject, const KeyMessage *message);
 
+/* False means that the unit has failed, or needs a round for that. */
+bool unit_may_write(Unit *unit);
+/* The bucket removes its oldest messages when it is full. */
+bool unit_evicts(const Unit *unit);
+
+/* These are for the subjects of trees. The bytes are borrowed as those of a value. */
+bool unit_read_private(Unit *unit, Slice subject, Slice *out_bytes);
+void unit_write_private(Unit *unit, Slice subject, Slice bytes);
+void unit_remove_private(Unit *unit, Slice subject);
+/* The key's tree lacks a page, which is an eviction or damage. */
+void unit_miss_page(Unit *unit, Slice key, uint64_t tree);
+
+/* ---- collection/collection_key.c ---- */
+
+/* This writes and frees the collections that the command has opened. */
+void collections_close(Unit *unit);
+
 /* ---- unit_run.c: the units of a call ---- */
 
 /* The replies will be appended to out. call is NULL if the bucket is missing. */
 void unit_begin_call(Unit *unit, ApiCall *call, const Request *request, Buf *out);
-/* This runs the next unit. False means that the call ends before it, for the reason in Unit.state,
- * or has none left. */
+/* This runs the next unit, which may have to run once more. False means that the call ends before
+ * it, for the reason in Unit.state, or has none left. */
 bool unit_run_next(Unit *unit, int64_t now_ns);
 /* These enclose each unit. The second keeps or drops its writes, and tells whether it has kept any.
  */
@@ -193,16 +223,18 @@ void round_done(Round *round);
 void round_add(Round *round, ApiCall *call);
 /* A round begins in this turn, or after the current one. */
 void round_ask(Round *round);
+/* This is for the leader's own work, which can wait a moment for the round of a call. */
+void round_ask_later(Round *round);
 
 /* ---- round_run.c ---- */
 
 /* It is the function of the round's fiber. */
 void round_run(void *cookie);
+/* This begins a unit of no call. unit_end ends it. */
+void round_begin_own_unit(Round *round);
 
 /* ---- refresh.c: keys that are read stay ---- */
 
-void refresh_init(Database *database);
-void refresh_forget(Database *database);
 void refresh_note_read(Database *database, const Key *key);
 /* The round's units have run. */
 void refresh_write(Round *round);

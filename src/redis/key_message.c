@@ -9,6 +9,7 @@
 #include "stream/write/stream_author.h"
 
 #define TYPE_HEADER     LIT("HW-Type")
+#define TREE_HEADER     LIT("HW-Tree")
 #define REVISION_HEADER LIT("HW-Revision")
 #define TTL_HEADER      LIT("Nats-TTL")
 
@@ -25,6 +26,8 @@ static void read_header(KeyMessage *key, Slice name, Slice text) {
         key->value.expires_ms = expires_ms;
     else if (slice_equal(name, TYPE_HEADER) && !slice_equal(text, LIT("string")))
         key->value.type = text;
+    else if (slice_equal(name, TREE_HEADER) && slice_parse_u64(text, &key->value.tree) != OK)
+        key->value.tree = 0;
     else if (slice_equal(name, REVISION_HEADER) && slice_parse_u64(text, &key->revision) != OK)
         key->revision = 0;
     else if (slice_equal(name, LIT(AUTHOR_HEADER)))
@@ -95,6 +98,8 @@ void key_message_write_headers(Buf *out, const Stream *stream, const KeyMessage 
         write_marker(out, stream->config);
     if (value->type.len)
         header_append(out, TYPE_HEADER, value->type);
+    if (value->tree)
+        header_append_u64(out, TREE_HEADER, value->tree);
     if (value->expires_ms)
         write_expiry(out, value->expires_ms, time_ns);
     if (key->revision)

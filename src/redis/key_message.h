@@ -1,6 +1,7 @@
 /* How the last message of a subject stands for a Redis key. Its payload is the value.
  *
  *   HW-Type       the type of a value that is no string
+ *   HW-Tree       the id of the tree that has the elements of a large collection
  *   HW-Expires    the expiry in Unix milliseconds. The port goes by it, and the stream removes the
  *                 message by a Nats-TTL that is rounded up. HW.TOUCH overrides both
  *   HW-Revision   the sequence of the write whose value this is, if the key was written again only

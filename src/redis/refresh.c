@@ -1,10 +1,6 @@
 /* A bucket that evicts removes its oldest writes first. So when it is nearly full, a read of a key
  * in its older half makes a round write that key again. The read does not wait for that. */
-#include "io/clock.h"
 #include "redis/database_private.h"
-
-/* Without writes, a round begins so long after the first read, so that many share its sync. */
-#define DELAY_NS ((uint64_t)50 * NS_PER_MS)
 
 enum {
     /* Further reads are not noted until a round has run. */
@@ -13,19 +9,6 @@ enum {
     WRITTEN_BYTES_MAX = 4 * 1024 * 1024,
 };
 
-static void on_timer(Timer *timer) {
-    round_ask(&CONTAINER_OF(timer, Database, refresh_timer)->round);
-}
-
-void refresh_init(Database *database) {
-    timer_init(&database->refresh_timer, on_timer);
-}
-
-void refresh_forget(Database *database) {
-    timer_cancel(database->state.stream->group.home, &database->refresh_timer);
-    map64_done(&database->refreshes);
-}
-
 static bool is_near(uint64_t used, int64_t limit) {
     return limit > 0 && used >= (uint64_t)(limit - limit / 8);
 }
@@ -33,10 +16,9 @@ static bool is_near(uint64_t used, int64_t limit) {
 void refresh_note_read(Database *database, const Key *key) {
     const Stream *stream = database->state.stream;
     const StreamState *state = &stream->state;
-    Worker *home = stream->group.home;
 
     if (stream->config->discard != DISCARD_OLD || !key->seq || key->message.is_leased ||
-        database->refreshes.len >= NOTED_MAX ||
+        key->message.value.tree || database->refreshes.len >= NOTED_MAX ||
         !(is_near(state->bytes, stream->config->max_bytes) ||
           is_near(state->messages, stream->config->max_msgs)) ||
         jumps_distance(&stream->jumps, state->first_seq, key->seq) >
@@ -45,8 +27,8 @@ void refresh_note_read(Database *database, const Key *key) {
     map64_put(&database->refreshes, key->seq, database);
     if (database->refreshes.len == NOTED_MAX / 2)
         round_ask(&database->round);
-    else if (!timer_is_set(&database->refresh_timer))
-        timer_set(home, &database->refresh_timer, home->now_ns + DELAY_NS);
+    else
+        round_ask_later(&database->round);
 }
 
 typedef struct Noted {
@@ -86,11 +68,9 @@ void refresh_write(Round *round) {
     void *any;
 
     database->refreshes = (Map64){0};
-    refresh_forget(database);
     for (size_t at = 0; !round->is_stopped && round->writes.bytes < WRITTEN_BYTES_MAX &&
                         map64_next(&noted, &at, &seq, &any);) {
-        unit_begin_call(unit, NULL, &(Request){.value_bytes_max = UINT32_MAX}, &round->answers);
-        unit_begin(unit, stream_clock(database->state.stream));
+        round_begin_own_unit(round);
         write_again(unit, seq);
         (void)unit_end(unit);
     }

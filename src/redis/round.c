@@ -1,9 +1,11 @@
 /* The life of a round, from its pause to its answers. database_private.h has the steps. */
+#include "io/clock.h"
 #include "io/memory_share.h"
 #include "journal/store_memory.h"
 #include "redis/database_private.h"
 #include "store/format/delete_flag.h"
-#include "stream/index/packed.h"
+
+#define LATER_NS ((uint64_t)50 * NS_PER_MS)
 
 static Stream *stream_of(const Round *round) {
     return unit_stream(&round->unit);
@@ -13,6 +15,31 @@ void round_ask(Round *round) {
     round->is_asked = true;
     if (round->phase == ROUND_NONE)
         worker_run_this_turn(stream_of(round)->group.home, &round->task);
+}
+
+static bool may_run(const Stream *stream) {
+    return stream_is_served(stream) && database_is_possible(stream) &&
+           jetstream_has_level(stream->js, REDIS_LEVEL);
+}
+
+static void on_timer(Timer *timer) {
+    Round *round = CONTAINER_OF(timer, Round, timer);
+    const Database *database = round->unit.database;
+    Worker *home = stream_of(round)->group.home;
+
+    if (!database->refreshes.len && !sweep_has_work(&database->sweep))
+        return;
+    if (may_run(stream_of(round)))
+        round_ask(round);
+    else if (database_is_possible(stream_of(round)))
+        timer_set(home, timer, home->now_ns + NS_PER_S);
+}
+
+void round_ask_later(Round *round) {
+    Worker *home = stream_of(round)->group.home;
+
+    if (!timer_is_set(&round->timer))
+        timer_set(home, &round->timer, home->now_ns + LATER_NS);
 }
 
 void round_add(Round *round, ApiCall *call) {
@@ -40,6 +67,11 @@ static void end_pause(Round *round) {
 
 /* The round has no calls left. */
 static void end(Round *round, RoundAdmission next) {
+    Sweep *sweep = &round->unit.database->sweep;
+
+    sweep_end_round(sweep, false);
+    if (sweep_has_work(sweep))
+        round_ask_later(round);
     end_pause(round);
     vec_clear(&round->calls);
     buf_reset(&round->answers);
@@ -57,6 +89,7 @@ static Slice answer_of(const Round *round, const RoundCall *one) {
 }
 
 static void answer_calls(Round *round) {
+    sweep_end_round(&round->unit.database->sweep, true);
     for (size_t i = 0; i < round->calls.len; i++)
         object_answer(round->calls.at[i].call, (ObjectResult){0},
                       &(ObjectMessage){.body = answer_of(round, &round->calls.at[i])});
@@ -66,7 +99,7 @@ static void answer_calls(Round *round) {
 static void abandon_waiting(Round *round) {
     for (Link *link; (link = list_pop_front(&round->waiting));)
         object_abandon(CONTAINER_OF(link, ApiCall, wait.link));
-    refresh_forget(round->unit.database);
+    map64_done(&round->unit.database->refreshes);
     round->is_asked = false;
 }
 
@@ -83,6 +116,7 @@ static void abandon_calls(Round *round) {
 static void run_again(Round *round, RoundAdmission admission) {
     while (round->calls.len)
         list_push_front(&round->waiting, &vec_pop(&round->calls).call->wait.link);
+    round->is_asked = true;
     end(round, admission);
 }
 
@@ -122,7 +156,7 @@ static void propose(Round *round) {
     Stream *stream = stream_of(round);
     Buf headers = {0}, messages = {0};
 
-    packed_write_u64(&headers, 0);
+    writes_append_cleared(&round->writes, stream, &headers);
     buf_append(&headers, buf_slice(&round->receipts));
     writes_append_messages(&round->writes, stream, round->time_ns, &messages);
     for (size_t i = 0; i < round->calls.len; i++)
@@ -214,8 +248,7 @@ static void on_drained(QueuedPause *pause) {
     if (!round->fiber)
         round->fiber = fiber_new(round_run, round);
     /* The bucket's config may have changed since the calls arrived. */
-    if (!round->fiber || !stream_is_served(stream) ||
-        REDIS_WRITE_VERB.buckets->check(stream, true).status) {
+    if (!round->fiber || !may_run(stream)) {
         round->is_stopped = true;
         abandon_calls(round);
         return;
@@ -247,6 +280,7 @@ void round_init(Database *database) {
 
     list_init(&round->waiting);
     task_init(&round->task, begin);
+    timer_init(&round->timer, on_timer);
     round->pause.drained = on_drained;
     round->wait.done = on_wait_over;
     link_init(&round->wait.link);
@@ -260,6 +294,7 @@ void round_init(Database *database) {
 /* An entry in flight ends by itself. */
 void round_stop(Round *round) {
     task_cancel(&round->task);
+    timer_cancel(stream_of(round)->group.home, &round->timer);
     abandon_waiting(round);
     if (round->phase == ROUND_NONE)
         return;
@@ -275,6 +310,7 @@ void round_stop(Round *round) {
 void round_done(Round *round) {
     ASSERT(round->phase == ROUND_NONE);
     task_cancel(&round->task);
+    timer_cancel(stream_of(round)->group.home, &round->timer);
     fiber_free(round->fiber);
     arena_free(round->unit.arena);
     vec_done(&round->calls);

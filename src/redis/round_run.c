@@ -91,6 +91,11 @@ static void add_flush(Round *round, ApiCall *call, size_t request_bytes) {
     round->is_flush = true;
 }
 
+void round_begin_own_unit(Round *round) {
+    unit_begin_call(&round->unit, NULL, &(Request){.value_bytes_max = UINT32_MAX}, &round->answers);
+    unit_begin(&round->unit, stream_clock(unit_stream(&round->unit)));
+}
+
 void round_run(void *cookie) {
     Round *round = cookie;
     Unit *unit = &round->unit;
@@ -118,4 +123,6 @@ void round_run(void *cookie) {
     }
     if (!round->is_flush && unit->database->refreshes.len)
         refresh_write(round);
+    if (!round->is_flush && !round->is_stopped && sweep_has_work(&unit->database->sweep))
+        sweep_run(unit->database);
 }

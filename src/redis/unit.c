@@ -178,7 +178,7 @@ static Key key_of(Unit *unit, const StoredMsg *msg) {
     return key;
 }
 
-typedef enum Need { NEED_COUNT, NEED_EXISTENCE, NEED_MESSAGE } Need;
+typedef enum Need { NEED_COUNT, NEED_EXISTENCE, NEED_PAYLOAD, NEED_MESSAGE } Need;
 
 static bool index_suffices(const Unit *unit, const LastMessage *last, Need need) {
     const int64_t age_ns = last->stream->config->max_age_ns;
@@ -196,6 +196,11 @@ static Key read_key(Unit *unit, Slice subject, Need need) {
     if (!last.stream || unit_has_failed(unit))
         return (Key){0};
     const Written *written = unit->round ? writes_find(&unit->round->writes, subject) : NULL;
+    if (written && written->draft->kind == DRAFT_REMOVAL)
+        return (Key){0};
+    if (written &&
+        (need == NEED_PAYLOAD || (need == NEED_COUNT && written->draft->kind == DRAFT_ONLY)))
+        return (Key){.message.value.bytes = written->draft->payload, .exists = true};
     if (written)
         return key_of(unit, &(StoredMsg){.time_ns = unit->round->time_ns,
                                          .headers = written->draft->headers,
@@ -207,7 +212,10 @@ static Key read_key(Unit *unit, Slice subject, Need need) {
     if (index_suffices(unit, &last, need))
         return (Key){.seq = last.seq, .exists = true};
     unit->work_us += (last.slot.size & MSG_LEN_MASK) / BYTES_PER_US;
-    return fetch(unit, last.seq) ? key_of(unit, &unit->read) : (Key){0};
+    if (!fetch(unit, last.seq))
+        return (Key){0};
+    return need == NEED_PAYLOAD ? (Key){.message.value.bytes = unit->read.payload, .exists = true}
+                                : key_of(unit, &unit->read);
 }
 
 Key unit_read(Unit *unit, Slice subject) {
@@ -220,6 +228,31 @@ bool unit_has_subject(Unit *unit, Slice subject) {
 
 bool unit_counts_subject(Unit *unit, Slice subject) {
     return read_key(unit, subject, NEED_COUNT).exists;
+}
+
+bool unit_read_private(Unit *unit, Slice subject, Slice *out_bytes) {
+    const Key key = read_key(unit, subject, NEED_PAYLOAD);
+
+    *out_bytes = key.message.value.bytes;
+    return key.exists;
+}
+
+bool unit_evicts(const Unit *unit) {
+    const StreamConfig *config = unit_stream(unit) ? unit_stream(unit)->config : NULL;
+    return config && config->discard == DISCARD_OLD &&
+           (config->max_bytes > 0 || config->max_msgs > 0);
+}
+
+void unit_miss_page(Unit *unit, Slice key, uint64_t tree) {
+    if (!unit_evicts(unit)) {
+        unit_fail(unit,
+                  "ERR the key's value is damaged, as one of its pages is missing; DEL removes it");
+    } else if (unit_may_write(unit)) {
+        unit->state = UNIT_EVICTED;
+        unit->evicted_tree = tree;
+        buf_clear(&unit->error);
+        buf_append(&unit->error, key);
+    }
 }
 
 Slice unit_subject_of(Unit *unit, Slice key) {
@@ -242,34 +275,58 @@ bool unit_get(Unit *unit, Slice key, Value *out_value) {
 
 /* ---- writing ---- */
 
-static void check_message(Unit *unit, const Record *message, const Value *value) {
+bool unit_may_write(Unit *unit) {
+    if (!unit->round && !unit_has_failed(unit))
+        unit->state = UNIT_POSTPONED;
+    return !unit_has_failed(unit);
+}
+
+static void put(Unit *unit, const Record *message, DraftKind kind, bool needs_ttls) {
     const Stream *stream = unit_stream(unit);
 
     if (message->subject.len > UINT16_MAX)
         unit_fail(unit, "ERR the key is too long");
-    else if (message->payload.len > unit->request.value_bytes_max)
-        unit_fail(unit, "ERR string exceeds maximum allowed size (max_payload)");
     else if (!stream_fits(stream, message))
         unit_fail(unit, "ERR string exceeds maximum allowed size (the bucket's max_value_size)");
-    else if (value->expires_ms && !stream->config->allow_msg_ttl)
+    else if (needs_ttls && !stream->config->allow_msg_ttl)
         unit_fail(unit,
-                  "ERR the bucket allows no expiries; run: nats stream edit %.*s --allow-msg-ttl",
+                  "ERR the bucket allows no expiries and no large collections; run: nats stream "
+                  "edit %.*s --allow-msg-ttl",
                   SLICE_ARG(stream_name(stream)));
+    if (!unit_has_failed(unit))
+        writes_put(&unit->round->writes, stream, message, kind);
+    unit_count_work(unit, 1 + message->payload.len / BYTES_PER_US);
 }
 
 void unit_write(Unit *unit, Slice subject, const KeyMessage *key) {
-    if (!unit->round && !unit_has_failed(unit))
-        unit->state = UNIT_POSTPONED;
-    if (unit_has_failed(unit))
+    const Value *value = &key->value;
+
+    if (value->bytes.len > unit->request.value_bytes_max)
+        unit_fail(unit, "ERR string exceeds maximum allowed size (max_payload)");
+    if (!unit_may_write(unit))
         return;
     buf_clear(&unit->headers);
     key_message_write_headers(&unit->headers, unit_stream(unit), key, unit->round->time_ns);
-    const Record message = {
-        .subject = subject, .headers = buf_slice(&unit->headers), .payload = key->value.bytes};
-    check_message(unit, &message, &key->value);
-    if (!unit_has_failed(unit))
-        writes_put(&unit->round->writes, unit_stream(unit), &message, key->is_marker);
-    unit_count_work(unit, 1 + message.payload.len / BYTES_PER_US);
+    put(unit,
+        &(Record){
+            .subject = subject, .headers = buf_slice(&unit->headers), .payload = value->bytes},
+        key->is_marker ? DRAFT_MARKER
+        : value->tree  ? DRAFT_ONLY
+                       : DRAFT_VALUE,
+        value->expires_ms != 0);
+}
+
+void unit_write_private(Unit *unit, Slice subject, Slice bytes) {
+    const Slice headers = LIT("NATS/1.0\r\nNats-TTL: never\r\n\r\n");
+
+    if (unit_may_write(unit))
+        put(unit, &(Record){.subject = subject, .headers = headers, .payload = bytes}, DRAFT_ONLY,
+            true);
+}
+
+void unit_remove_private(Unit *unit, Slice subject) {
+    if (unit_may_write(unit))
+        put(unit, &(Record){.subject = subject}, DRAFT_REMOVAL, false);
 }
 
 static Slice author_of_call(const Unit *unit) {

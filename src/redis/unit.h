@@ -20,6 +20,7 @@ typedef struct Unit Unit;
 typedef struct Value {
     Slice type; /* It is the header HW-Type, as "hash". A string has none. */
     Slice bytes;
+    uint64_t tree;      /* It is the id of a large collection (collection/pages.h), or 0. */
     int64_t expires_ms; /* It is in Unix time. 0 means never. */
     /* The bucket's own TTL ends the key then, whatever expires_ms says; 0 means never. TTL and its
      * kin report the earlier of both. unit_set ignores it, as each write begins that time anew. */

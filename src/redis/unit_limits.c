@@ -7,16 +7,19 @@ enum {
     GRANT_BYTES = 2 * 1024 * 1024,
     /* A reply or a write is copied so often on its way to the client or the log. */
     COPIES = 3,
+    /* Lists stop growing so much before max_bytes. Workers need that room to note what they take.
+     */
+    WORKERS_SHARE = 16,
 };
 
 void unit_check_size(Unit *unit) {
     const Writes *writes = unit->round ? &unit->round->writes : &(Writes){0};
     const size_t reply_bytes = unit->out.buf->len - unit->reply_at + unit->watched.len;
-    const size_t bytes = reply_bytes + writes->unit_bytes;
+    const size_t bytes = reply_bytes + writes->unit_bytes + unit->held_bytes / COPIES;
     const Stream *stream = unit_stream(unit);
 
     if (writes->of_unit.len > REDIS_UNIT_WRITES_MAX)
-        unit_fail(unit, "ERR a command, MULTI or script may write at most %d keys",
+        unit_fail(unit, "ERR a command, MULTI or script may write at most %d keys and pages",
                   REDIS_UNIT_WRITES_MAX);
     if (bytes <= unit->granted_bytes + GRANT_BYTES)
         return;
@@ -44,14 +47,17 @@ void unit_refuse(Unit *unit, ApiError error) {
 static ApiError find_lack(const Round *round, Stream *stream) {
     const StreamConfig *config = stream->config;
     const Writes *writes = &round->writes;
-    const uint64_t bytes = stream->state.bytes + writes->bytes - writes->replaced_bytes,
-                   messages = stream->state.messages + writes->all.len - writes->replaced_messages;
+    uint64_t bytes = stream->state.bytes + writes->bytes - writes->replaced_bytes;
+    const uint64_t messages =
+        stream->state.messages + writes->all.len - writes->removals - writes->replaced_messages;
 
     if (round->admission != ADMITS_ALL)
         return round->refusal;
     if (config->discard == DISCARD_NEW && config->max_msgs > 0 &&
         messages > (uint64_t)config->max_msgs)
         return (ApiError){.code = JSStreamStoreFailedF, .text = LIT("maximum messages exceeded")};
+    if (config->discard == DISCARD_NEW && config->max_bytes > 0 && round->unit.list_growth > 0)
+        bytes += (uint64_t)config->max_bytes / WORKERS_SHARE;
     if (config->max_bytes > 0 &&
         (config->discard == DISCARD_NEW ? bytes : writes->unit_bytes) > (uint64_t)config->max_bytes)
         return (ApiError){.code = JSStreamStoreFailedF, .text = LIT("maximum bytes exceeded")};

@@ -15,6 +15,8 @@ void unit_run_command(Unit *unit, RedisArgs args) {
         COMMANDS[command->id](unit, args);
     else if (command)
         redis_write_refusal(unit->out, command->name, (Slice){0});
+    if (unit->collections)
+        collections_close(unit);
     unit_count_work(unit, 1);
 }
 
@@ -79,6 +81,7 @@ void unit_begin(Unit *unit, int64_t now_ns) {
     unit->now_ns = now_ns;
     unit->reply_at = unit->out.buf->len;
     unit->granted_bytes = 0;
+    unit->list_growth = 0;
 }
 
 bool unit_end(Unit *unit) {
@@ -91,6 +94,19 @@ bool unit_end(Unit *unit) {
         unit_check_room(unit);
     (unit_has_failed(unit) ? writes_drop_unit : writes_keep_unit)(writes);
     return !unit_has_failed(unit);
+}
+
+/* The unit is dropped. This deletes the key that has lost a page, and says whether it could. */
+static bool delete_evicted(Unit *unit) {
+    const Slice key = arena_copy(unit->arena, buf_slice(&unit->error));
+    Value value;
+
+    unit->state = UNIT_GOOD;
+    if (unit_get(unit, key, &value) && value.tree == unit->evicted_tree)
+        (void)unit_delete(unit, key);
+    else /* The unit itself had renamed it. */
+        unit_fail(unit, "ERR a key of this command has been evicted");
+    return unit_end(unit);
 }
 
 void unit_begin_call(Unit *unit, ApiCall *call, const Request *request, Buf *out) {
@@ -119,6 +135,8 @@ bool unit_run_next(Unit *unit, int64_t now_ns) {
     if (unit_has_failed(unit)) {
         out->len = unit->reply_at;
         unit->watched.len = unit->done.watched.len;
+        if (unit->state == UNIT_EVICTED && delete_evicted(unit))
+            return true;
         if (unit->state != UNIT_FAILED)
             return false;
         resp_write_error(unit->out, buf_slice(&unit->error));

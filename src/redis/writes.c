@@ -1,6 +1,7 @@
 #include "redis/writes.h"
 
 #include "base/bytes.h"
+#include "stream/index/packed.h"
 #include "stream/message/messages.h"
 #include "stream/write/usage.h"
 
@@ -22,14 +23,14 @@ void writes_done(Writes *writes) {
     writes->arena = NULL;
 }
 
-static Draft *new_draft(const Stream *stream, const Record *message, bool is_marker) {
+static Draft *new_draft(const Stream *stream, const Record *message, DraftKind kind) {
     Draft *draft = mem_alloc(sizeof *draft + message->headers.len + message->payload.len);
     char *to = draft->text;
 
     draft->headers = bytes_keep(&to, message->headers);
     draft->payload = bytes_keep(&to, message->payload);
-    draft->bytes = usage_of_record(stream, message);
-    draft->is_marker = is_marker;
+    draft->bytes = kind == DRAFT_REMOVAL ? 0 : usage_of_record(stream, message);
+    draft->kind = kind;
     return draft;
 }
 
@@ -43,12 +44,17 @@ static Written *add_subject(Writes *writes, Slice subject) {
     return written;
 }
 
-void writes_put(Writes *writes, const Stream *stream, const Record *message, bool is_marker) {
-    Draft *draft = new_draft(stream, message, is_marker);
+static void count_draft(Writes *writes, const Draft *draft, int sign) {
+    writes->bytes += (uint64_t)sign * draft->bytes;
+    writes->removals += draft->kind == DRAFT_REMOVAL ? (size_t)sign : 0;
+}
+
+void writes_put(Writes *writes, const Stream *stream, const Record *message, DraftKind kind) {
+    Draft *draft = new_draft(stream, message, kind);
     Written *written = writes_find(writes, message->subject);
 
     if (written)
-        writes->bytes -= written->draft->bytes;
+        count_draft(writes, written->draft, -1);
     else
         written = add_subject(writes, message->subject);
     if (written->is_of_unit) {
@@ -60,7 +66,7 @@ void writes_put(Writes *writes, const Stream *stream, const Record *message, boo
         vec_push(&writes->of_unit, written);
     }
     written->draft = draft;
-    writes->bytes += draft->bytes;
+    count_draft(writes, draft, 1);
     writes->unit_bytes += draft->bytes;
 }
 
@@ -88,7 +94,9 @@ static void remove_last_subject(Writes *writes) {
 void writes_drop_unit(Writes *writes) {
     while (writes->of_unit.len) {
         Written *written = vec_pop(&writes->of_unit);
-        writes->bytes += (written->earlier ? written->earlier->bytes : 0) - written->draft->bytes;
+        count_draft(writes, written->draft, -1);
+        if (written->earlier)
+            count_draft(writes, written->earlier, 1);
         mem_free(written->draft);
         written->draft = written->earlier;
         written->earlier = NULL;
@@ -106,7 +114,8 @@ void writes_count_next(Writes *writes, Stream *stream) {
     SubjectState key;
 
     stream_subject_state(stream, written->subject, &key);
-    if (history > 0 && key.count >= (uint64_t)history)
+    if (key.count &&
+        (written->draft->kind >= DRAFT_ONLY || (history > 0 && key.count >= (uint64_t)history)))
         written->replaced_bytes = stream_accounted_bytes(
             stream, written->subject.len, msg_index_get(stream->index, key.first_seq)->size);
     written->has_messages = key.count > 0;
@@ -123,17 +132,35 @@ bool writes_unit_grows(const Writes *writes) {
         const uint64_t before =
             written->earlier ? written->earlier->bytes : written->replaced_bytes;
         const int64_t change = (int64_t)(written->draft->bytes - before);
-        if (change < 0 || !written->draft->is_marker ||
+        if (change < 0 || written->draft->kind != DRAFT_MARKER ||
             !(written->earlier || written->has_messages))
             growth += change;
     }
     return growth > 0;
 }
 
+static bool clears(const Written *written, const Stream *stream) {
+    return written->draft->kind == DRAFT_REMOVAL ||
+           (written->draft->kind == DRAFT_ONLY && stream->config->max_msgs_per_subject != 1);
+}
+
+void writes_append_cleared(const Writes *writes, const Stream *stream, Buf *out) {
+    size_t count = 0;
+
+    for (size_t i = 0; i < writes->all.len; i++)
+        count += clears(writes->all.at[i], stream);
+    packed_write_u64(out, count);
+    for (size_t i = 0; count && i < writes->all.len; i++)
+        if (clears(writes->all.at[i], stream))
+            packed_write_slice(out, writes->all.at[i]->subject);
+}
+
 void writes_append_messages(const Writes *writes, const Stream *stream, int64_t time_ns, Buf *out) {
     (void)buf_reserve(out, writes->bytes + writes->all.len * RECORD_HEADER_BYTES);
     for (size_t i = 0; i < writes->all.len; i++) {
         const Written *written = writes->all.at[i];
+        if (written->draft->kind == DRAFT_REMOVAL)
+            continue;
         record_append(out, &(Record){.type = RECORD_PUBLISH,
                                      .group = stream->group.id,
                                      .time_ns = time_ns,

@@ -7,10 +7,17 @@
 #include "base/vec.h"
 #include "stream/message/stream_read.h"
 
+typedef enum DraftKind {
+    DRAFT_VALUE,
+    DRAFT_MARKER,
+    DRAFT_ONLY,    /* It replaces the subject's history too. */
+    DRAFT_REMOVAL, /* It is no message: the subject's messages just go. */
+} DraftKind;
+
 typedef struct Draft {
     Slice headers, payload;
     uint64_t bytes; /* as limits count it */
-    bool is_marker;
+    DraftKind kind;
     char text[];
 } Draft;
 
@@ -30,6 +37,7 @@ typedef struct Writes {
     VEC(Written *) all; /* in the order of their first writes */
     VEC(Written *) of_unit;
     uint64_t bytes, unit_bytes; /* of the drafts */
+    size_t removals;
     /* The first so many are counted, and these are their sums. */
     size_t counted;
     uint64_t replaced_bytes, replaced_messages;
@@ -43,7 +51,7 @@ static inline Written *writes_find(const Writes *writes, Slice subject) {
 }
 
 /* This copies the message, which may borrow from the draft that it replaces. */
-void writes_put(Writes *writes, const Stream *stream, const Record *message, bool is_marker);
+void writes_put(Writes *writes, const Stream *stream, const Record *message, DraftKind kind);
 void writes_keep_unit(Writes *writes);
 void writes_drop_unit(Writes *writes);
 
@@ -52,5 +60,7 @@ void writes_count_next(Writes *writes, Stream *stream);
 /* All writes are counted. A delete never counts as growth, even if its marker is the larger. */
 bool writes_unit_grows(const Writes *writes);
 
+/* This appends the subjects that the entry clears. */
+void writes_append_cleared(const Writes *writes, const Stream *stream, Buf *out);
 /* This appends the payload of the round's entry. */
 void writes_append_messages(const Writes *writes, const Stream *stream, int64_t time_ns, Buf *out);

@@ -25,6 +25,7 @@
 #include "object/upload/upload_sweep.h"
 #include "object/version/client_writes.h"
 #include "object/version/expiry_pass.h"
+#include "redis/collection/sweep.h"
 #include "store/format/jump_file.h"
 #include "store/index_file/index_link.h"
 #include "store/log/blob_table.h"
@@ -202,6 +203,11 @@ static Status read_jump_file(const JetStreamOptions *options, Worker **all) {
     return status;
 }
 
+static void watch_bucket(Stream *stream) {
+    expiry_pass_watch(stream);
+    sweep_watch(stream);
+}
+
 static Status open_store(const JetStreamOptions *options, Worker **all, JournalRecovery *callbacks,
                          JournalStore **out_store) {
     LogReport report = {0};
@@ -270,7 +276,7 @@ static Status try_open(const JetStreamOptions *options, Worker **all, JournalRec
         all[i]->jetstream->subjects = subjects;
         all[i]->jetstream->leases = &lease_ops;
         all[i]->jetstream->sweep_uploads = upload_sweep;
-        all[i]->jetstream->watch_lifecycle = expiry_pass_watch;
+        all[i]->jetstream->watch_lifecycle = watch_bucket;
         all[i]->jetstream->commit_description = client_write_description;
         all[i]->jetstream->unmark_bucket = stream_request_unmark;
         all[i]->jetstream->is_mirrored = alternates_exist;

@@ -30,7 +30,7 @@ uint64_t collection_len(const Collection *collection);
  * The bytes of an element are borrowed until the second next call for that collection, so a call
  * may be given the result of the call before. Reading neighbours in turn costs O(1) each. */
 bool collection_at(Collection *collection, uint64_t rank, Element *out_element);
-/* The ranks exist. */
+/* The ranks exist. After removing several, nothing is borrowed any more. */
 void collection_remove_range(Collection *collection, uint64_t first, uint64_t count);
 
 /* ---- lists ---- */
@@ -65,8 +65,8 @@ void collection_append_entry(Collection *collection, const Element *entry);
 
 /* ---- for the commands on keys of any type ---- */
 
-/* This works like unit_set for a value that unit_get has given for another key, which the command
+/* This works like unit_set for a value that unit_get has given for the key from, which the command
  * then deletes. */
-void collection_move_value(Unit *unit, Slice key, const Value *value);
+void collection_move_value(Unit *unit, Slice from, Slice key, const Value *value);
 /* This estimates the bytes of a value, with those of its pages. */
 uint64_t collection_value_bytes(const Value *value);

@@ -44,7 +44,7 @@ static uint64_t count_entries(const TreeNode *node, size_t end) {
 }
 
 bool tree_at(Tree *tree, uint64_t rank, Slice *out_key, Slice *out_value) {
-    if (!tree_begin(tree) || rank >= tree_len(tree))
+    if (tree->is_broken || rank >= tree_len(tree))
         return false;
     if (!tree->last_leaf || rank - tree->last_leaf_rank >= tree->last_leaf->len) {
         Way way = {.rank = rank};
@@ -66,7 +66,7 @@ bool tree_find(Tree *tree, Slice key, uint64_t *out_rank, Slice *out_value) {
     Way way = {.is_by_key = true, .key = key};
 
     *out_rank = 0;
-    if (!tree_begin(tree) || !tree_len(tree))
+    if (tree->is_broken || !tree_len(tree))
         return false;
     for (TreeNode *node = tree_load(tree, &tree->root, tree->level); node;) {
         const size_t at = follow(node, &way);
@@ -278,7 +278,7 @@ static bool change_below(Tree *tree, TreeEntry *parent, unsigned level, Change *
 }
 
 static void make_change(Tree *tree, Change change) {
-    if (!tree_begin(tree))
+    if (tree->is_broken)
         return;
     if (!tree_len(tree))
         tree->root.child = tree_new_node(tree, 0, 8);
@@ -344,7 +344,7 @@ static void remove_below(Tree *tree, TreeEntry *parent, unsigned level, uint64_t
 }
 
 void tree_remove(Tree *tree, uint64_t first, uint64_t count) {
-    if (!tree_begin(tree) || !count)
+    if (tree->is_broken || !count)
         return;
     ASSERT(first < tree_len(tree) && count <= tree_len(tree) - first);
     tree->last_leaf = NULL;

@@ -2,8 +2,8 @@
  * finds an entry by its key or by its rank. Either all its entries have keys, which are unique and
  * ordered bytewise, or all keys are empty.
  *
- * It reads pages when it needs them, changes them in memory, and writes them at tree_flush, or when
- * it holds too many. A page is packed (stream/index/packed.h):
+ * It reads pages when it needs them, changes them in memory, and writes them at tree_flush, or at
+ * tree_trim if it holds too many. A page is packed (stream/index/packed.h):
  *
  *   version (1) | serial | level | count | of each entry in a leaf: key (len, bytes) | value (len,
  * bytes) of each child: its lowest key (len, bytes) | its entries | its number | its serial */
@@ -61,7 +61,7 @@ static inline uint64_t tree_len(const Tree *tree) {
     return tree->root.count;
 }
 
-/* The results are borrowed until the second next call. The tree copies what it is given. */
+/* The results are borrowed until the second next tree_trim. The tree copies what it is given. */
 bool tree_at(Tree *tree, uint64_t rank, Slice *out_key, Slice *out_value);
 /* This sets the number of lower keys in any case. */
 bool tree_find(Tree *tree, Slice key, uint64_t *out_rank, Slice *out_value);
@@ -75,3 +75,4 @@ void tree_replace_at(Tree *tree, uint64_t rank, Slice value);
 void tree_remove(Tree *tree, uint64_t first, uint64_t count);
 
 void tree_flush(Tree *tree);
+void tree_trim(Tree *tree);

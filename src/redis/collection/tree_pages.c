@@ -6,7 +6,7 @@
 enum {
     PAGE_VERSION = 1,
     /* A tree that holds more writes its changes, and forgets its pages. */
-    HELD_BYTES_MAX = 2 * 1024 * 1024,
+    HELD_BYTES_MAX = 512 * 1024,
 };
 
 void *tree_alloc(Tree *tree, size_t bytes) {
@@ -123,7 +123,7 @@ void tree_flush(Tree *tree) {
 }
 
 /* The caller may still use what the call before has given it, so that memory goes next time. */
-bool tree_begin(Tree *tree) {
+void tree_trim(Tree *tree) {
     if (tree->store && tree->held_bytes > HELD_BYTES_MAX && !tree->is_broken) {
         tree_flush(tree);
         arena_free(tree->old_arena);
@@ -132,5 +132,4 @@ bool tree_begin(Tree *tree) {
         tree->held_bytes = 0;
         tree->root.child = tree->last_leaf = NULL;
     }
-    return !tree->is_broken;
 }

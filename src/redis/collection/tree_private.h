@@ -24,5 +24,3 @@ Slice tree_copy(Tree *tree, Slice bytes);
 TreeNode *tree_new_node(Tree *tree, unsigned level, size_t cap);
 /* NULL means that the tree is broken. */
 TreeNode *tree_load(Tree *tree, TreeEntry *parent, unsigned level);
-/* Each operation begins with this. False means that the tree is broken. */
-bool tree_begin(Tree *tree);

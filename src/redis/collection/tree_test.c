@@ -174,6 +174,7 @@ static unsigned run_against_model(uint64_t seed) {
             remove_random(&tree);
         }
         assert_int_equal(tree_len(&tree), model.len);
+        tree_trim(&tree);
         if (rand_below(&rand_state, seed % 4 < 2 ? 3 : 2000) == 0)
             reopen(&tree);
         for (size_t rank = 0; step % 2000 == 0 && rank < model.len; rank++)

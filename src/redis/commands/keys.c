@@ -1,4 +1,5 @@
 /* The commands for keys of any type. */
+#include "redis/collection/collection.h"
 #include "redis/commands/arguments.h"
 #include "redis/commands/values.h"
 
@@ -49,7 +50,7 @@ static bool rename_key(Unit *unit, Slice from, Slice to, bool stays) {
         return false;
     }
     if (!stays) {
-        unit_set(unit, to, &value);
+        collection_move_value(unit, from, to, &value);
         (void)unit_delete(unit, from);
     }
     return true;
@@ -94,7 +95,7 @@ void command_memory(Unit *unit, RedisArgs args) {
     else if (!check_samples(unit, args))
         return;
     else if (unit_get(unit, args.at[2], &value))
-        resp_write_integer(out, (int64_t)(args.at[2].len + value.bytes.len));
+        resp_write_integer(out, (int64_t)(args.at[2].len + collection_value_bytes(&value)));
     else
         resp_write_null(out);
 }

@@ -186,6 +186,17 @@ static bool apply_published_ref(Stream *stream, const Entry *entry) {
 }
 
 /* It returns false if a search comes first. */
+static bool apply_publish(Stream *stream, const Entry *entry) {
+    if (entry->record->flags & RECORD_FIRED) {
+        stream_apply_fired(stream, entry);
+        return true;
+    }
+    return entry->record->flags & RECORD_REF
+               ? apply_published_ref(stream, entry)
+               : stream_apply_publish(stream, entry, may_take_steps(entry, stream));
+}
+
+/* It returns false if a search comes first. */
 static bool apply_batch(Stream *stream, const Entry *entry) {
     if (may_take_steps(entry, stream) && !expected_search_prepare_batch(stream, entry->record))
         return false;
@@ -210,13 +221,7 @@ static bool apply_by_type(Stream *stream, const Entry *entry) {
     ApiCall *call = context ? context->pointer : NULL;
     switch (record->type) {
     case RECORD_PUBLISH:
-        if (record->flags & RECORD_FIRED)
-            stream_apply_fired(stream, entry);
-        else if (record->flags & RECORD_REF)
-            return apply_published_ref(stream, entry);
-        else
-            return stream_apply_publish(stream, entry, may_take_steps(entry, stream));
-        break;
+        return apply_publish(stream, entry);
     case RECORD_COPY:
         if (record->flags & RECORD_REF)
             apply_ref(stream, entry);

@@ -9,6 +9,7 @@
 #include "stream/message/derived_markers.h"
 #include "stream/message/match_scan.h"
 #include "stream/write/lease_ops.h"
+#include "stream/write/object/object_state.h"
 #include "stream/write/purge/purge_memo.h"
 #include "stream/write/purge/purge_walk.h"
 #include "stream/write/remains.h"
@@ -149,6 +150,8 @@ void stream_forget_message(Stream *stream, uint64_t seq, const MsgSlot *slot, si
     if (parts->expiry.given.len && map64_remove(&parts->expiry.given, seq))
         clock_step_forget_touch(&parts->clock_step, seq);
     tell_watches(stream, seq, slot, subject_len);
+    if (parts->object_states)
+        object_states_on_removed(stream, slot);
     if (slot->place & MSG_IN_HEAP)
         drop_bytes(stream, slot, subject_len);
     if (slot->place & MSG_REF)

@@ -25,6 +25,12 @@ void *object_state_get(Stream *stream, const ObjectStateOps *ops) {
     return state;
 }
 
+void object_states_on_removed(Stream *stream, const MsgSlot *slot) {
+    for (ObjectState *state = stream->parts->object_states; state; state = state->next)
+        if (state->ops->removed)
+            state->ops->removed(state, slot);
+}
+
 void object_states_stop(Stream *stream) {
     for (ObjectState *state = stream->parts->object_states; state; state = state->next)
         if (state->ops->stop)

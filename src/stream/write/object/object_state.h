@@ -17,6 +17,8 @@ typedef struct ObjectStateOps {
     void (*stop)(ObjectState *state);
     /* Last, after stop and after all steps and waits have ended. It does not free the struct. */
     void (*done)(ObjectState *state);
+    /* A message is about to be removed. It is not called when all go at once. */
+    void (*removed)(ObjectState *state, const MsgSlot *slot);
 } ObjectStateOps;
 
 struct ObjectState {
@@ -30,5 +32,6 @@ void *object_state_get(Stream *stream, const ObjectStateOps *ops);
 void *object_state_find(const Stream *stream, const ObjectStateOps *ops);
 
 /* For the life of the stream. */
+void object_states_on_removed(Stream *stream, const MsgSlot *slot);
 void object_states_stop(Stream *stream);
 void object_states_free(Stream *stream);
