@@ -51,6 +51,9 @@ bool unit_has_failed(const Unit *unit);
  * budget is spent. The three functions for keys count their own work. This also fails the unit if
  * its reply has become too large. */
 void unit_count_work(Unit *unit, size_t microseconds);
+/* The command is about to hold so many bytes in all, besides its reply and its writes. This fails
+ * the unit if they are too many, or if the server lacks them. */
+void unit_check_memory(Unit *unit, size_t bytes);
 
 /* ---- for commands that walk all keys ---- */
 

@@ -7,6 +7,7 @@ enum {
     GRANT_BYTES = 2 * 1024 * 1024,
     /* A reply or a write is copied so often on its way to the client or the log. */
     COPIES = 3,
+    COMMAND_MEMORY_BYTES_MAX = 256 * 1024 * 1024,
     /* Lists stop growing so much before max_bytes. Workers need that room to note what they take.
      */
     WORKERS_SHARE = 16,
@@ -31,6 +32,17 @@ void unit_check_size(Unit *unit) {
                   REDIS_UNIT_BYTES_MAX >> 20);
     else if (stream &&
              COPIES * (bytes + GRANT_BYTES) > journal_measure_memory(stream->js->journal).for_merge)
+        unit_fail(unit, "OOM the server lacks the memory for so large a command or reply");
+}
+
+void unit_check_memory(Unit *unit, size_t bytes) {
+    const Stream *stream = unit_stream(unit);
+
+    if (bytes > COMMAND_MEMORY_BYTES_MAX)
+        unit_fail(unit, "ERR the command would need more than %d MiB of memory",
+                  COMMAND_MEMORY_BYTES_MAX >> 20);
+    else if (stream && bytes > GRANT_BYTES &&
+             bytes > journal_measure_memory(stream->js->journal).for_merge)
         unit_fail(unit, "OOM the server lacks the memory for so large a command or reply");
 }
 

@@ -22,9 +22,13 @@ static void write_flags(const RedisCommand *command, RespOut out) {
         command->kind == REDIS_KIND_PORT || (command->flags & REDIS_NOT_IN_SCRIPT) ? LIT("noscript")
                                                                                    : (Slice){0},
         command->flags & REDIS_BEFORE_LOGIN ? LIT("no_auth") : (Slice){0},
+        command->flags & REDIS_MOVABLE_KEYS ? LIT("movablekeys") : (Slice){0},
     };
+    size_t count = 0;
 
-    resp_write_set(out, (size_t)(all[0].len > 0) + (all[1].len > 0) + (all[2].len > 0));
+    for (size_t i = 0; i < sizeof all / sizeof all[0]; i++)
+        count += all[i].len > 0;
+    resp_write_set(out, count);
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++)
         if (all[i].len)
             resp_write_simple(out, all[i]);
@@ -96,7 +100,10 @@ static void write_keys(RedisArgs args, RespOut out) {
     } else if (keys.first >= keys.end) {
         resp_write_error(out, LIT("ERR The command has no key arguments"));
     } else {
-        resp_write_array(out, (keys.end - keys.first + keys.step - 1) / keys.step);
+        resp_write_array(out, (keys.end - keys.first + keys.step - 1) / keys.step +
+                                  keys.has_destination);
+        if (keys.has_destination)
+            resp_write_bulk(out, args.at[1]);
         for (size_t i = keys.first; i < keys.end; i += keys.step)
             resp_write_bulk(out, args.at[i]);
     }

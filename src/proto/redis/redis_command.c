@@ -89,11 +89,29 @@ const RedisCommand *redis_command_check(RedisArgs args, RespOut out) {
     return NULL;
 }
 
+static RedisKeyRange find_movable_keys(const RedisCommand *command, RedisArgs args) {
+    const size_t first = command->flags & REDIS_KEY_COUNT_FIRST ? 2 : 3;
+    uint64_t count;
+
+    if (command->flags & REDIS_KEYS_AFTER_STREAMS) {
+        for (size_t i = 1; i < args.len; i += 2)
+            if (slice_equal_ignoring_case(args.at[i], LIT("streams")))
+                return (RedisKeyRange){i + 1, i + 1 + (args.len - i - 1) / 2, 1, false};
+    } else if (first <= args.len && slice_parse_u64(args.at[first - 1], &count) == OK &&
+               count <= args.len - first) {
+        return (RedisKeyRange){first, first + count, 1, command->first_key == 1};
+    }
+    return (RedisKeyRange){.step = 1};
+}
+
 RedisKeyRange redis_command_keys(const RedisCommand *command, RedisArgs args) {
+    if (command->flags & REDIS_MOVABLE_KEYS)
+        return find_movable_keys(command, args);
     if (!command->first_key)
         return (RedisKeyRange){.step = 1};
     const size_t end = (command->last_key < 0 ? args.len : 0) + (size_t)(command->last_key + 1);
-    return (RedisKeyRange){command->first_key, end < args.len ? end : args.len, command->key_step};
+    return (RedisKeyRange){command->first_key, end < args.len ? end : args.len, command->key_step,
+                           false};
 }
 
 static void write_digits(RespOut out, uint64_t number) {

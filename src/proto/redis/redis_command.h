@@ -34,6 +34,11 @@ enum {
     REDIS_NOT_IN_SCRIPT = 1 << 3,
     REDIS_BEFORE_LOGIN = 1 << 4,
     REDIS_REPLACES = 1 << 5, /* As a rule it does not read the values of its keys. */
+    /* The first or the second argument gives the number of the keys that follow it. */
+    REDIS_KEY_COUNT_FIRST = 1 << 10,
+    REDIS_KEY_COUNT_SECOND = 1 << 11,
+    REDIS_KEYS_AFTER_STREAMS = 1 << 12, /* They are half of what follows the word STREAMS. */
+    REDIS_MOVABLE_KEYS = REDIS_KEY_COUNT_FIRST | REDIS_KEY_COUNT_SECOND | REDIS_KEYS_AFTER_STREAMS,
 };
 
 typedef struct RedisCommand {
@@ -57,6 +62,7 @@ const RedisCommand *redis_command_check(RedisArgs args, RespOut out);
 /* The arguments first, first + step and so on, below end, name keys. */
 typedef struct RedisKeyRange {
     size_t first, end, step;
+    bool has_destination; /* The argument 1 names a key too, as in ZUNIONSTORE. */
 } RedisKeyRange;
 
 RedisKeyRange redis_command_keys(const RedisCommand *command, RedisArgs args);

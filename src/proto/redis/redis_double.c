@@ -7,24 +7,69 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { TEXT_BYTES_MAX = 5 * 1024 };
+enum {
+    TEXT_BYTES_MAX = 5 * 1024,
+    /* Redis writes an exponent beyond so many zeros at the end, or so many decimals in a number
+     * whose exponent is not small. */
+    ZEROS_MAX = 7,
+    DECIMALS_MAX = 6,
+    SMALL_EXPONENT_MAX = 3,
+};
 
-void redis_double_write(Buf *out, double number) {
-    char text[32];
+/* It stands for d.ddd times ten to the exponent. */
+typedef struct Digits {
+    char at[32];
+    int len, exponent;
+} Digits;
 
-    if (fabs(number) <= 0x1p62 && number == (double)(int64_t)number) {
-        buf_append_i64(out, (int64_t)number);
-        return;
-    }
-    for (int digits = DBL_DIG; digits <= DBL_DECIMAL_DIG; digits++) {
-        (void)snprintf(text, sizeof text, "%.*g", digits, number);
-        if (strtod(text, NULL) == number)
+static Digits shortest_digits(double number) {
+    Digits digits;
+
+    for (int len = number < DBL_MIN ? 1 : DBL_DIG; len <= DBL_DECIMAL_DIG; len++) {
+        (void)snprintf(digits.at, sizeof digits.at, "%#.*e", len - 1, number);
+        digits.len = len;
+        if (len == DBL_DECIMAL_DIG || strtod(digits.at, NULL) == number)
             break;
     }
-    buf_append(out, slice_of_text(text));
+    digits.exponent = (int)strtol(digits.at + digits.len + 2, NULL, 10);
+    memmove(digits.at + 1, digits.at + 2, (size_t)digits.len - 1);
+    while (digits.len > 1 && digits.at[digits.len - 1] == '0')
+        digits.len--;
+    return digits;
 }
 
-bool redis_double_parse(Slice text, double *out_number) {
+static void write_digits(Buf *out, const Digits *digits) {
+    const int whole = digits->exponent + 1, decimals = digits->len - whole;
+    const char *zeros = "0000000";
+
+    if (decimals <= 0 && -decimals <= ZEROS_MAX)
+        buf_printf(out, "%.*s%.*s", digits->len, digits->at, -decimals, zeros);
+    else if (decimals <= 0 ||
+             (decimals > DECIMALS_MAX && abs(digits->exponent) > SMALL_EXPONENT_MAX))
+        buf_printf(out, "%c%s%.*se%+d", digits->at[0], digits->len > 1 ? "." : "", digits->len - 1,
+                   digits->at + 1, digits->exponent);
+    else if (whole > 0)
+        buf_printf(out, "%.*s.%.*s", whole, digits->at, decimals, digits->at + whole);
+    else
+        buf_printf(out, "0.%.*s%.*s", -whole, zeros, digits->len, digits->at);
+}
+
+void redis_double_write(Buf *out, double number) {
+    if (signbit(number))
+        buf_append_char(out, '-');
+    number = fabs(number);
+    if (!isfinite(number)) {
+        buf_append(out, isinf(number) ? LIT("inf") : LIT("nan"));
+    } else if (number <= 0x1p62 && number == (double)(uint64_t)number) {
+        buf_append_u64(out, (uint64_t)number);
+    } else {
+        const Digits digits = shortest_digits(number);
+        write_digits(out, &digits);
+    }
+}
+
+/* strtod also takes blanks and hexadecimal numbers, which Valkey refuses. */
+static bool parse(Slice text, bool may_round_off, double *out_number) {
     char copy[TEXT_BYTES_MAX], *end;
 
     if (!text.len || text.len >= sizeof copy || isspace((unsigned char)text.ptr[0]))
@@ -33,9 +78,17 @@ bool redis_double_parse(Slice text, double *out_number) {
     copy[text.len] = 0;
     errno = 0;
     const double number = strtod(copy, &end);
-    if (end != copy + text.len || isnan(number) ||
-        (errno == ERANGE && (isinf(number) || number == 0)))
+    if (end != copy + text.len || isnan(number) || strpbrk(copy, "xX") ||
+        (!may_round_off && errno == ERANGE && (isinf(number) || number == 0)))
         return false;
     *out_number = number;
     return true;
+}
+
+bool redis_double_parse(Slice text, double *out_number) {
+    return parse(text, false, out_number);
+}
+
+bool redis_double_parse_bound(Slice text, double *out_number) {
+    return parse(text.len ? text : LIT("0"), true, out_number);
 }

@@ -1,5 +1,7 @@
 #include "proto/redis/resp_write.h"
 
+#include "proto/redis/redis_double.h"
+
 enum { HEAD_BYTES_MAX = 1 + 20 + 2 };
 
 static void write_head(Buf *buf, char type, uint64_t number) {
@@ -55,6 +57,17 @@ void resp_write_integer(RespOut out, int64_t value) {
     buf_append_char(out.buf, ':');
     buf_append_i64(out.buf, value);
     buf_append_lit(out.buf, "\r\n");
+}
+
+void resp_write_double(RespOut out, double value) {
+    Buf text = {0};
+
+    redis_double_write(&text, value);
+    if (out.is_resp3)
+        write_line(out.buf, ',', buf_slice(&text));
+    else
+        resp_write_bulk(out, buf_slice(&text));
+    buf_done(&text);
 }
 
 void resp_write_bulk(RespOut out, Slice bytes) {

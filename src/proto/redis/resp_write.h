@@ -15,6 +15,7 @@ void resp_write_simple(RespOut out, Slice text);
 void resp_write_error(RespOut out, Slice text);
 void resp_write_errorf(RespOut out, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void resp_write_integer(RespOut out, int64_t value);
+void resp_write_double(RespOut out, double value);
 void resp_write_bulk(RespOut out, Slice bytes);
 /* The text is for people to read, as that of INFO. */
 void resp_write_verbatim(RespOut out, Slice text);

@@ -13,6 +13,8 @@ enum {
     INTEGER_BYTES_MAX = 20,
     FLOAT_BYTES_MAX = 5 * 1024 - 1,
     MS_PER_SECOND = 1000,
+    /* Parsing and printing take about a microsecond for so many digits of a long number. */
+    DIGITS_PER_MICROSECOND = 8,
 };
 
 void reply_error(Unit *unit, const char *text) {
@@ -21,6 +23,47 @@ void reply_error(Unit *unit, const char *text) {
 
 void reply_syntax_error(Unit *unit) {
     reply_error(unit, "ERR syntax error");
+}
+
+void reply_count(Unit *unit, uint64_t count) {
+    resp_write_integer(unit_out(unit), (int64_t)count);
+}
+
+static void insert_head(Unit *unit, size_t start, Buf *head) {
+    Buf *reply = unit_out(unit).buf;
+
+    if (!unit_has_failed(unit)) {
+        (void)buf_reserve(reply, head->len);
+        memmove(reply->ptr + start + head->len, reply->ptr + start, reply->len - start);
+        memcpy(reply->ptr + start, head->ptr, head->len);
+        reply->len += head->len;
+    }
+    buf_done(head);
+}
+
+void reply_insert_array(Unit *unit, size_t start, size_t count) {
+    Buf head = {0};
+
+    resp_write_array((RespOut){.buf = &head}, count);
+    insert_head(unit, start, &head);
+}
+
+void reply_insert_cursor(Unit *unit, size_t start, uint64_t cursor, size_t count) {
+    Buf head = {0};
+    const RespOut out = {.buf = &head};
+    char digits[20];
+
+    resp_write_array(out, 2);
+    resp_write_bulk(out, slice_from(digits, u64_to_decimal(cursor, digits)));
+    resp_write_array(out, count);
+    insert_head(unit, start, &head);
+}
+
+bool argument_either(Unit *unit, Slice text, Slice first, Slice second, bool *out_is_second) {
+    if (!slice_equal_ignoring_case(text, first) && !slice_equal_ignoring_case(text, second))
+        return refuse_syntax(unit);
+    *out_is_second = slice_equal_ignoring_case(text, second);
+    return true;
 }
 
 bool integer_parse(Slice text, int64_t *out_value) {
@@ -39,7 +82,37 @@ bool argument_integer(Unit *unit, Slice text, int64_t *out_value) {
     return false;
 }
 
-static bool long_double_parse(Slice text, long double *out_value) {
+bool argument_at_least(Unit *unit, Slice text, int64_t lowest, const char *error,
+                       int64_t *out_value) {
+    int64_t value;
+
+    if (!integer_parse(text, &value) || value < lowest)
+        return refuse(unit, error);
+    *out_value = value;
+    return true;
+}
+
+bool argument_count(Unit *unit, Slice text, int64_t *out_value) {
+    return argument_at_least(unit, text, 0, "ERR value is out of range, must be positive",
+                             out_value);
+}
+
+bool argument_signed_count(Unit *unit, Slice text, int64_t *out_value) {
+    return argument_integer(unit, text, out_value) &&
+           (*out_value != INT64_MIN ||
+            refuse(unit, "ERR value is out of range, value must between -9223372036854775807 and "
+                         "9223372036854775807"));
+}
+
+bool unsigned_parse(Slice text, uint64_t *out_value) {
+    return slice_parse_u64(slice_from_at(text, slice_starts_with(text, LIT("+"))), out_value) == OK;
+}
+
+bool argument_cursor(Unit *unit, Slice text, uint64_t *out_cursor) {
+    return unsigned_parse(text, out_cursor) || refuse(unit, "ERR invalid cursor");
+}
+
+bool long_double_parse(Slice text, long double *out_value) {
     if (!text.len || text.len > FLOAT_BYTES_MAX || isspace((unsigned char)text.ptr[0]))
         return false;
     char *copy = slice_to_text(text), *end;
@@ -59,6 +132,37 @@ bool argument_long_double(Unit *unit, Slice text, long double *out_value) {
         return true;
     reply_error(unit, "ERR value is not a valid float");
     return false;
+}
+
+/* Redis prints 17 decimals, without an exponent and without zeros at the end. */
+Slice long_double_print(Unit *unit, Buf *text, long double number) {
+    buf_printf(text, "%.17Lf", number);
+    while (text->ptr[text->len - 1] == '0')
+        text->len--;
+    if (text->ptr[text->len - 1] == '.')
+        text->len--;
+    unit_count_work(unit, text->len / DIGITS_PER_MICROSECOND);
+    return slice_equal(buf_slice(text), LIT("-0")) ? LIT("0") : buf_slice(text);
+}
+
+bool check_timeout(Unit *unit, int64_t timeout_ms) {
+    if (timeout_ms < 0)
+        return refuse(unit, "ERR timeout is negative");
+    return timeout_ms <= INT64_MAX - unit_now_ms(unit) ||
+           refuse(unit, "ERR timeout is out of range");
+}
+
+bool argument_timeout(Unit *unit, Slice text, int64_t *out_ms) {
+    long double seconds;
+
+    if (!long_double_parse(text, &seconds))
+        return refuse(unit, "ERR timeout is not a float or out of range");
+    const long double ms = ceill(seconds * MS_PER_SECOND);
+    const int64_t timeout_ms = ms < 0 ? -1 : ms >= 0x1p63L ? INT64_MAX : (int64_t)ms;
+    if (!check_timeout(unit, timeout_ms))
+        return false;
+    *out_ms = timeout_ms;
+    return true;
 }
 
 static bool parse_time(Unit *unit, const char *command, Slice text, TimeForm form, int64_t lowest,

@@ -5,9 +5,6 @@
 #include "redis/commands/arguments.h"
 #include "redis/commands/values.h"
 
-/* Parsing and printing take about a microsecond for so many digits of a long number. */
-enum { DIGITS_PER_MICROSECOND = 8 };
-
 static void add(Unit *unit, Slice key, int64_t increment) {
     int64_t number = 0;
     Value old;
@@ -53,16 +50,6 @@ void command_decrby(Unit *unit, RedisArgs args) {
         add(unit, args.at[1], -decrement);
 }
 
-/* Redis prints 17 decimals, without an exponent and without zeros at the end. */
-static Slice print_long_double(Buf *text, long double number) {
-    buf_printf(text, "%.17Lf", number);
-    while (text->ptr[text->len - 1] == '0')
-        text->len--;
-    if (text->ptr[text->len - 1] == '.')
-        text->len--;
-    return slice_equal(buf_slice(text), LIT("-0")) ? LIT("0") : buf_slice(text);
-}
-
 void command_incrbyfloat(Unit *unit, RedisArgs args) {
     long double number = 0, increment;
     Value old;
@@ -78,9 +65,8 @@ void command_incrbyfloat(Unit *unit, RedisArgs args) {
         return;
     }
     Buf text = {0};
-    const Slice sum = print_long_double(&text, number);
+    const Slice sum = long_double_print(unit, &text, number);
     string_replace(unit, args.at[1], &old, sum);
     resp_write_bulk(unit_out(unit), sum);
-    unit_count_work(unit, sum.len / DIGITS_PER_MICROSECOND);
     buf_done(&text);
 }

@@ -19,23 +19,9 @@ typedef struct ScanOptions {
     int64_t count;
 } ScanOptions;
 
-/* The length of an array is known last, so this puts its head before the elements at start. */
-static void insert_head(Unit *unit, size_t start, Buf *head) {
-    Buf *reply = unit_out(unit).buf;
-
-    if (!unit_has_failed(unit)) {
-        (void)buf_reserve(reply, head->len);
-        memmove(reply->ptr + start + head->len, reply->ptr + start, reply->len - start);
-        memcpy(reply->ptr + start, head->ptr, head->len);
-        reply->len += head->len;
-    }
-    buf_done(head);
-}
-
 void command_keys(Unit *unit, RedisArgs args) {
     const size_t start = unit_out(unit).buf->len;
     size_t count = 0;
-    Buf head = {0};
     KeyWalk walk;
 
     key_walk_init(&walk, unit, args.at[1], (Slice){0});
@@ -46,8 +32,7 @@ void command_keys(Unit *unit, RedisArgs args) {
         }
     }
     key_walk_done(&walk);
-    resp_write_array((RespOut){.buf = &head}, count);
-    insert_head(unit, start, &head);
+    reply_insert_array(unit, start, count);
 }
 
 void command_dbsize(Unit *unit, RedisArgs) {
@@ -75,14 +60,6 @@ void command_flushdb(Unit *unit, RedisArgs args) {
             (void)unit_delete(unit, buf_slice(&walk.key));
     key_walk_done(&walk);
     resp_write_ok(unit_out(unit));
-}
-
-/* Redis takes a cursor less strictly than other numbers. */
-static bool parse_cursor(Unit *unit, Slice text, uint64_t *out_cursor) {
-    if (slice_parse_u64(slice_from_at(text, slice_starts_with(text, LIT("+"))), out_cursor) == OK)
-        return true;
-    reply_error(unit, "ERR invalid cursor");
-    return false;
 }
 
 static bool check_type(Unit *unit, Slice name) {
@@ -158,18 +135,11 @@ void command_scan(Unit *unit, RedisArgs args) {
     ScanOptions options;
     KeyWalk walk;
 
-    if (!parse_cursor(unit, args.at[1], &cursor) || !parse_scan_options(unit, args, &options))
+    if (!argument_cursor(unit, args.at[1], &cursor) || !parse_scan_options(unit, args, &options))
         return;
     key_walk_init(&walk, unit, options.pattern, stream ? scan_cursor_use(stream, cursor) : LIT(""));
     const size_t count = write_page(unit, &walk, &options);
     cursor = key_walk_has_more(&walk) ? scan_cursor_new(stream, buf_slice(&walk.subject)) : 0;
     key_walk_done(&walk);
-
-    Buf head = {0};
-    const RespOut out = {.buf = &head};
-    char digits[20];
-    resp_write_array(out, 2);
-    resp_write_bulk(out, slice_from(digits, u64_to_decimal(cursor, digits)));
-    resp_write_array(out, count);
-    insert_head(unit, start, &head);
+    reply_insert_cursor(unit, start, cursor, count);
 }
