@@ -157,8 +157,9 @@ bool argument_timeout(Unit *unit, Slice text, int64_t *out_ms) {
 
     if (!long_double_parse(text, &seconds))
         return refuse(unit, "ERR timeout is not a float or out of range");
-    const long double ms = ceill(seconds * MS_PER_SECOND);
-    const int64_t timeout_ms = ms < 0 ? -1 : ms >= 0x1p63L ? INT64_MAX : (int64_t)ms;
+    const long double ms = seconds * MS_PER_SECOND;
+    int64_t timeout_ms = ms <= -1 ? -1 : ms >= INT64_MAX ? INT64_MAX : (int64_t)ms;
+    timeout_ms += timeout_ms < ms && timeout_ms < INT64_MAX; /* Redis rounds up. */
     if (!check_timeout(unit, timeout_ms))
         return false;
     *out_ms = timeout_ms;

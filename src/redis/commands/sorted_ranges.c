@@ -42,11 +42,21 @@ static bool parse_bound(Unit *unit, RangeKind kind, Slice text, Bound *out_bound
     return true;
 }
 
+/* This is nextafter, as the server does not link libm. */
+static double next_higher(double score) {
+    uint64_t bits;
+
+    memcpy(&bits, &score, sizeof bits);
+    bits = score < 0 ? bits - 1 : bits + 1;
+    memcpy(&score, &bits, sizeof score);
+    return score;
+}
+
 static uint64_t count_by_score(Collection *zset, double score, bool counts_equal) {
     if (counts_equal && score == INFINITY)
         return collection_len(zset);
     if (counts_equal)
-        score = nextafter(score, INFINITY);
+        score = next_higher(without_minus_zero(score));
     return collection_count_before(zset, &(Element){.score = without_minus_zero(score)});
 }
 
