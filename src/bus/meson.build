@@ -1,6 +1,6 @@
 bus_sources = files(
   'arrival.c', 'author.c', 'bus.c', 'congestion.c', 'crossing.c', 'delivery.c', 'denials.c', 'exchange.c',
-  'extensions.c', 'forwards.c', 'group_parts.c', 'import.c', 'interest.c', 'latency.c', 'mapping.c',
+  'extensions.c', 'forwards.c', 'group_members.c', 'group_parts.c', 'import.c', 'interest.c', 'latency.c', 'mapping.c',
   'match_cache.c', 'message.c', 'publish.c', 'query.c', 'ref_table.c', 'reroute.c', 'response.c',
   'service.c', 'shadow.c', 'subject_interest.c', 'trace.c', 'trace_report.c', 'unheard.c',
   'generation.c', 'request.c', 'stream_interest.c', 'watch.c',

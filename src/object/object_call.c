@@ -364,6 +364,13 @@ void object_call_repeat(ObjectCall *call, const ObjectAccess *access, const Obje
         call->open->history = call->history;
 }
 
+void object_call_move(ObjectCall *to, ObjectCall *from) {
+    to->open = from->open;
+    from->open = NULL;
+    if (to->open)
+        to->open->waiter = to;
+}
+
 void object_call_detach(ObjectCall *call) {
     if (call->open)
         call->open->waiter = NULL;

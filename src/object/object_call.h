@@ -117,5 +117,7 @@ void object_call_repeat(ObjectCall *call, const ObjectAccess *access, const Obje
                         const ObjectMessage *request);
 /* done is not called. The leader may still act. Harmless when idle. */
 void object_call_cancel(ObjectCall *call);
+/* to is idle, and takes the place of from, which becomes idle. */
+void object_call_move(ObjectCall *to, ObjectCall *from);
 /* This works like object_call_cancel, but the call goes on as one that nobody waits for. */
 void object_call_detach(ObjectCall *call);

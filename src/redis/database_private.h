@@ -49,6 +49,8 @@ typedef enum UnitState {
 struct Unit {
     Database *database; /* It is NULL if the bucket is missing. */
     Round *round;       /* It is NULL in a read. */
+    Worker *home;
+    Account *account;
     Wait *wait;
     Arena *arena;
     size_t work_us; /* since the read or the turn began */
@@ -58,7 +60,7 @@ struct Unit {
     Request request; /* Its units are those that have not run yet. */
     RespOut out;
     size_t replies_at; /* in out */
-    Buf watched;
+    Buf watched, published;
     CallAnswer done, written; /* Their slices have only lengths. written ends at the last write. */
 
     /* These belong to the unit. */
@@ -207,6 +209,11 @@ void unit_refuse(Unit *unit, ApiError error);
 /* ---- watch.c ---- */
 
 bool watched_keys_have_changed(Unit *unit, Slice watched);
+
+/* ---- publish.c ---- */
+
+/* This runs a PUBLISH whose permission the connection has checked. */
+void unit_publish(Unit *unit, RedisArgs args);
 
 /* ---- prefetch.c ---- */
 

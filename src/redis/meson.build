@@ -1,9 +1,11 @@
 # Key-value buckets as Redis databases: the calls of the port, and the rounds in which a bucket's
 # leader runs them. commands/ has the commands.
 jetstream_sources += files(
+  'channel.c',
   'database.c',
   'key_message.c',
   'prefetch.c',
+  'publish.c',
   'redis_call.c',
   'refresh.c',
   'request.c',

@@ -5,16 +5,23 @@
 #include "object/bucket/declared_bucket.h"
 #include "redis/database_private.h"
 
+static bool may_publish(const RedisCommand *command) {
+    return command->id == REDIS_COMMAND_publish || command->id == REDIS_COMMAND_eval ||
+           command->id == REDIS_COMMAND_evalsha;
+}
+
 void redis_call_add_command(RedisCall *call, const RedisCommand *command, RedisArgs args) {
     request_write_args(&call->units, args);
     call->command_count++;
     call->writes |= command->flags & REDIS_WRITES;
+    call->may_publish |= may_publish(command);
 }
 
 void redis_queue_add_command(RedisQueue *queue, const RedisCommand *command, RedisArgs args) {
     request_write_args(&queue->bytes, args);
     queue->count++;
     queue->writes |= command->flags & REDIS_WRITES;
+    queue->may_publish |= may_publish(command);
 }
 
 void redis_queue_add_reply(RedisQueue *queue, Slice reply) {
@@ -26,6 +33,7 @@ void redis_call_add_multi(RedisCall *call, const RedisQueue *queue, Slice watche
     request_write_multi(&call->units, watched, queue->count, buf_slice(&queue->bytes));
     call->command_count += 1 + queue->count;
     call->writes |= queue->writes;
+    call->may_publish |= queue->may_publish;
 }
 
 static Request request_of(const RedisCall *call) {
@@ -33,7 +41,12 @@ static Request request_of(const RedisCall *call) {
     const uint64_t max = access->value_bytes_max < REDIS_UNIT_BYTES_MAX ? access->value_bytes_max
                                                                         : REDIS_UNIT_BYTES_MAX;
 
-    return (Request){buf_slice(&call->units), (uint32_t)max, access->is_resp3, access->may_flush};
+    return (Request){.units = buf_slice(&call->units),
+                     .channel_bucket = access->channel_bucket,
+                     .value_bytes_max = (uint32_t)max,
+                     .is_resp3 = access->is_resp3,
+                     .may_flush = access->may_flush,
+                     .may_publish = access->may_publish};
 }
 
 /* ---- answers ---- */
@@ -46,12 +59,13 @@ static void finish(RedisCall *call, const CallAnswer *answer) {
     buf_consume(&call->units, answer->request_bytes);
     if (redis_call_is_empty(call)) {
         call->command_count = 0;
-        call->writes = false;
+        call->writes = call->may_publish = false;
         buf_reset(&call->units);
     }
     call->done(call, &(RedisAnswer){.units = answer->units,
                                     .replies = answer->replies,
-                                    .watched = answer->watched});
+                                    .watched = answer->watched,
+                                    .published = answer->published});
 }
 
 static const char *error_code_of(ObjectStatus status) {
@@ -115,6 +129,8 @@ static void run_without_bucket(RedisCall *call) {
     Unit unit;
 
     unit_init(&unit, NULL, call->access->bucket);
+    unit.home = js->home;
+    unit.account = call->access->account;
     unit.arena = js->home->turn;
     unit_begin_call(&unit, NULL, &request, &body);
     while (unit_run_next(&unit, jetstream_now_ns(js)))
@@ -183,5 +199,5 @@ void redis_call_done(RedisCall *call) {
     buf_done(&call->config);
     buf_done(&call->units);
     call->command_count = 0;
-    call->writes = false;
+    call->writes = call->may_publish = false;
 }

@@ -29,11 +29,13 @@ typedef struct RedisAccess {
     /* The configuration declares the bucket so, which counts if the first write has to create it.
      * It may be NULL. */
     const struct DeclaredBucket *declared;
-    Slice author; /* as author_text gives it */
+    Slice channel_bucket; /* It is that of database 0 (channel.h). */
+    Slice author;         /* as author_text gives it */
     uint64_t value_bytes_max;
     bool is_resp3;
-    bool may_flush;  /* A script may call FLUSHDB. */
-    bool may_create; /* Without it, a write to a missing bucket gets NOPERM. */
+    bool may_flush;   /* A script may call FLUSHDB. */
+    bool may_publish; /* A script may publish, to any channel. */
+    bool may_create;  /* Without it, a write to a missing bucket gets NOPERM. */
 } RedisAccess;
 
 /* Its bytes are borrowed for the callback. */
@@ -47,6 +49,7 @@ typedef struct RedisAnswer {
     /* The WATCH commands among them have seen these. The owner appends them to those that it has
      * for this database, and gives all to redis_call_add_multi. */
     Slice watched;
+    Slice published; /* The owner publishes these messages of the units now (request.h). */
 } RedisAnswer;
 
 /* It is embedded in its owner. Zeroed but for done, it is empty and idle. */
@@ -58,7 +61,7 @@ struct RedisCall {
     /* The rest is private. */
     Buf units;
     size_t command_count;
-    bool writes, has_created;
+    bool writes, may_publish, has_created;
     const RedisAccess *access;
     ObjectAccess bucket;
     ObjectCall sent;
@@ -74,10 +77,11 @@ void redis_call_add_command(RedisCall *call, const RedisCommand *command, RedisA
 typedef struct RedisQueue {
     Buf bytes;
     size_t count;
-    bool writes;
+    bool writes, may_publish;
 } RedisQueue;
 
-/* The command is as for redis_call_add_command, but no WATCH. */
+/* The command is as for redis_call_add_command, but no WATCH. The owner has checked the
+ * permission for a PUBLISH. */
 void redis_queue_add_command(RedisQueue *queue, const RedisCommand *command, RedisArgs args);
 /* This queues a reply that the connection has made itself, so that it has its place among the
  * others. */

@@ -1,9 +1,16 @@
 #include "redis/request.h"
 
+#include "base/assert.h"
 #include "base/bytes.h"
 #include "stream/index/packed.h"
 
-enum { IS_RESP3 = 1, MAY_FLUSH = 2, REQUEST_END_BYTES = 5, ANSWER_END_BYTES = 12 };
+enum {
+    IS_RESP3 = 1,
+    MAY_FLUSH = 2,
+    MAY_PUBLISH = 4,
+    REQUEST_END_BYTES = 14,
+    ANSWER_END_BYTES = 20
+};
 
 void request_write_args(Buf *out, RedisArgs args) {
     packed_write_u64(out, args.len);
@@ -24,18 +31,39 @@ void request_write_multi(Buf *out, Slice watched, uint64_t count, Slice queue) {
 }
 
 void request_write_end(Buf *out, const Request *request) {
+    ASSERT(request->channel_bucket.len <= UINT8_MAX);
+    buf_append(out, request->channel_bucket);
+    buf_append_char(out, (char)request->channel_bucket.len);
+    bytes_append_u64(out, request->waiter);
     bytes_append_u32(out, request->value_bytes_max);
-    buf_append_char(
-        out, (char)((request->is_resp3 ? IS_RESP3 : 0) | (request->may_flush ? MAY_FLUSH : 0)));
+    buf_append_char(out, (char)((request->is_resp3 ? IS_RESP3 : 0) |
+                                (request->may_flush ? MAY_FLUSH : 0) |
+                                (request->may_publish ? MAY_PUBLISH : 0)));
+}
+
+/* This moves the last len bytes of *from to *out_end. */
+static bool cut_end(Slice *from, size_t len, Slice *out_end) {
+    if (len > from->len)
+        return false;
+    *out_end = slice_from_at(*from, from->len - len);
+    from->len -= len;
+    return true;
 }
 
 bool request_parse(Slice body, Request *out_request) {
-    if (body.len <= REQUEST_END_BYTES)
+    Slice end, bucket;
+
+    if (!cut_end(&body, REQUEST_END_BYTES, &end) || !cut_end(&body, (uint8_t)end.ptr[0], &bucket) ||
+        !body.len)
         return false;
-    const Slice units = slice_first(body, body.len - REQUEST_END_BYTES);
-    const char flags = body.ptr[body.len - 1];
-    *out_request =
-        (Request){units, bytes_get_u32(body.ptr + units.len), flags & IS_RESP3, flags & MAY_FLUSH};
+    const char flags = end.ptr[end.len - 1];
+    *out_request = (Request){.units = body,
+                             .channel_bucket = bucket,
+                             .waiter = bytes_get_u64(end.ptr + 1),
+                             .value_bytes_max = bytes_get_u32(end.ptr + 9),
+                             .is_resp3 = flags & IS_RESP3,
+                             .may_flush = flags & MAY_FLUSH,
+                             .may_publish = flags & MAY_PUBLISH};
     return true;
 }
 
@@ -68,21 +96,27 @@ bool request_read_queued(Slice *from, Arena *arena, RequestItem *out_item) {
 
 void call_answer_write_end(Buf *out, const CallAnswer *answer) {
     buf_append(out, answer->watched);
+    buf_append(out, answer->published);
+    buf_append(out, answer->awaited);
     bytes_append_u32(out, (uint32_t)answer->watched.len);
+    bytes_append_u32(out, (uint32_t)answer->published.len);
+    bytes_append_u32(out, (uint32_t)answer->awaited.len);
     bytes_append_u32(out, answer->units);
     bytes_append_u32(out, answer->request_bytes);
 }
 
 bool call_answer_parse(Slice body, CallAnswer *out_answer) {
-    if (body.len < ANSWER_END_BYTES)
+    CallAnswer answer = {0};
+    Slice end;
+
+    if (!cut_end(&body, ANSWER_END_BYTES, &end) ||
+        !cut_end(&body, bytes_get_u32(end.ptr + 8), &answer.awaited) ||
+        !cut_end(&body, bytes_get_u32(end.ptr + 4), &answer.published) ||
+        !cut_end(&body, bytes_get_u32(end.ptr), &answer.watched))
         return false;
-    const Slice texts = slice_first(body, body.len - ANSWER_END_BYTES);
-    const char *end = body.ptr + texts.len;
-    const uint32_t watched_bytes = bytes_get_u32(end);
-    if (watched_bytes > texts.len)
-        return false;
-    *out_answer = (CallAnswer){slice_first(texts, texts.len - watched_bytes),
-                               slice_from_at(texts, texts.len - watched_bytes),
-                               bytes_get_u32(end + 4), bytes_get_u32(end + 8)};
+    answer.replies = body;
+    answer.units = bytes_get_u32(end.ptr + 12);
+    answer.request_bytes = bytes_get_u32(end.ptr + 16);
+    *out_answer = answer;
     return true;
 }

@@ -1,12 +1,13 @@
 /* The bodies of a Redis call and of its answer. Servers send them to each other, and receipts store
  * answers. Numbers are packed (stream/index/packed.h) unless they have a width.
  *
- *   request:    units | u32 the largest value | u8 1 for RESP3, + 2 if it may flush
- *   unit:       arguments, or of a MULTI: 0 | watched (len, bytes) | count | queue (len, bytes)
- *   queue:      of each: arguments, or 0 | reply (len, bytes)
- *   arguments:  count | of each: len, bytes
- *   answer:     replies | watched | u32 length of watched | u32 units | u32 their bytes in the
- * request
+ *   request:    units | the bucket of its channels | u8 length of that | u64 waiter
+ *               | u32 the largest value | u8 1 for RESP3, + 2 if it may flush, + 4 if it may
+ * publish unit:       arguments, or of a MULTI: 0 | watched (len, bytes) | count | queue (len,
+ * bytes) queue:      of each: arguments, or 0 | reply (len, bytes) arguments:  count | of each:
+ * len, bytes answer:     replies | watched | published | awaited | u32 length of each of those
+ * three | u32 units | u32 their bytes in the request published:  of each message: channel (len,
+ * bytes) | payload (len, bytes)
  */
 #pragma once
 
@@ -14,9 +15,10 @@
 #include "proto/redis/redis_command.h"
 
 typedef struct Request {
-    Slice units;
+    Slice units, channel_bucket;
+    uint64_t waiter; /* The first unit has blocked under that id, unless it is 0. */
     uint32_t value_bytes_max;
-    bool is_resp3, may_flush;
+    bool is_resp3, may_flush, may_publish;
 } Request;
 
 /* It is a unit, or a part of a MULTI's queue. */
@@ -40,7 +42,8 @@ bool request_read_unit(Slice *from, Arena *arena, RequestItem *out_item);
 bool request_read_queued(Slice *from, Arena *arena, RequestItem *out_item);
 
 typedef struct CallAnswer {
-    Slice replies, watched;
+    Slice replies, watched, published;
+    Slice awaited; /* Unless it is empty, the next unit blocks. */
     uint32_t units, request_bytes;
 } CallAnswer;
 

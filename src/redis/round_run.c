@@ -34,8 +34,10 @@ static void add_receipt(Round *round, const Stream *stream, const ApiCall *call)
 
     if (!jetstream_is_clustered(stream->js))
         return;
-    if (answer.replies.len + answer.watched.len <= RECEIPT_ANSWER_BYTES_MAX) {
+    if (answer.replies.len + answer.watched.len + answer.published.len <=
+        RECEIPT_ANSWER_BYTES_MAX) {
         answer.watched.ptr = unit->watched.ptr;
+        answer.published.ptr = unit->published.ptr;
         buf_clear(&unit->headers);
         buf_append_bytes(&unit->headers, round->answers.ptr + unit->replies_at, answer.replies.len);
         call_answer_write_end(&unit->headers, &answer);

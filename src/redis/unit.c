@@ -17,12 +17,17 @@ enum {
 
 void unit_init(Unit *unit, Database *database, Slice bucket) {
     *unit = (Unit){.database = database};
+    if (database) {
+        unit->home = database->state.stream->group.home;
+        unit->account = database->state.stream->account;
+    }
     buf_printf(&unit->subject, KV_SUBJECT_PREFIX "%.*s.", SLICE_ARG(bucket));
     unit->prefix_len = unit->subject.len;
 }
 
 void unit_done(Unit *unit) {
     buf_done(&unit->watched);
+    buf_done(&unit->published);
     buf_done(&unit->error);
     buf_done(&unit->subject);
     buf_done(&unit->headers);

@@ -15,7 +15,8 @@ enum {
 
 void unit_check_size(Unit *unit) {
     const Writes *writes = unit->round ? &unit->round->writes : &(Writes){0};
-    const size_t reply_bytes = unit->out.buf->len - unit->reply_at + unit->watched.len;
+    const size_t reply_bytes = unit->out.buf->len - unit->reply_at + unit->watched.len +
+                               unit->published.len - unit->done.published.len;
     const size_t bytes = reply_bytes + writes->unit_bytes + unit->held_bytes / COPIES;
     const Stream *stream = unit_stream(unit);
 

@@ -40,6 +40,8 @@ static void run_multi(Unit *unit, const RequestItem *multi) {
     for (uint64_t i = 0; i < multi->count && !unit_has_failed(unit); i++) {
         if (!request_read_queued(&queue, unit->arena, &item))
             unit_fail(unit, "ERR the bucket's leader needs a newer release");
+        else if (item.args.len == 3 && slice_equal_ignoring_case(item.args.at[0], LIT("publish")))
+            unit_publish(unit, item.args);
         else if (item.args.len)
             unit_run_command(unit, item.args);
         else
@@ -117,6 +119,7 @@ void unit_begin_call(Unit *unit, ApiCall *call, const Request *request, Buf *out
     unit->done = unit->written = (CallAnswer){0};
     unit->state = UNIT_GOOD;
     buf_reset(&unit->watched);
+    buf_reset(&unit->published);
 }
 
 bool unit_run_next(Unit *unit, int64_t now_ns) {
@@ -124,7 +127,7 @@ bool unit_run_next(Unit *unit, int64_t now_ns) {
     Slice rest = unit->request.units;
     RequestItem item;
 
-    if (!rest.len || unit->done.replies.len >= CALL_REPLY_BYTES_MAX)
+    if (!rest.len || unit->done.replies.len + unit->done.published.len >= CALL_REPLY_BYTES_MAX)
         return false;
     unit_begin(unit, now_ns);
     if (request_read_unit(&rest, unit->arena, &item))
@@ -135,6 +138,7 @@ bool unit_run_next(Unit *unit, int64_t now_ns) {
     if (unit_has_failed(unit)) {
         out->len = unit->reply_at;
         unit->watched.len = unit->done.watched.len;
+        unit->published.len = unit->done.published.len;
         if (unit->state == UNIT_EVICTED && delete_evicted(unit))
             return true;
         if (unit->state != UNIT_FAILED)
@@ -146,6 +150,7 @@ bool unit_run_next(Unit *unit, int64_t now_ns) {
     unit->done.request_bytes += (uint32_t)(unit->request.units.len - rest.len);
     unit->done.replies.len = out->len - unit->replies_at;
     unit->done.watched.len = unit->watched.len;
+    unit->done.published.len = unit->published.len;
     unit->request.units = rest;
     if (has_written)
         unit->written = unit->done;
@@ -154,5 +159,7 @@ bool unit_run_next(Unit *unit, int64_t now_ns) {
 
 void unit_end_call(Unit *unit) {
     unit->done.watched.ptr = unit->watched.ptr;
+    unit->done.published.ptr = unit->published.ptr;
     call_answer_write_end(unit->out.buf, &unit->done);
+    buf_reset(&unit->published);
 }

@@ -119,7 +119,11 @@ static void on_drained(Conn *conn) {
 }
 
 static void on_hung_up(Conn *conn) {
-    hash_check_leave(client_of(conn)->check);
+    Client *client = client_of(conn);
+
+    hash_check_leave(client->check);
+    if (client->dialect && client->dialect->ops->on_hung_up)
+        client->dialect->ops->on_hung_up(client);
 }
 
 static void on_output_dropped(Conn *conn) {

@@ -50,6 +50,8 @@ bool client_may_subscribe(const Client *client, Slice subject);
 Shared *client_denials(const Client *client);
 /* Whether count more subscriptions stay within its limit. */
 bool client_has_room_for_subs(const Client *client, size_t count);
+/* The server is too full for its next subscription. */
+bool client_lacks_memory_for_sub(const Client *client);
 /* NULL: it has none with that sid. */
 Sub *client_find_sub(const Client *client, Slice sid);
 /* Checks nothing; sid is new. */

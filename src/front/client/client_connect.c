@@ -120,7 +120,7 @@ void client_connect(Client *client, Slice json) {
         client_close(client, CLOSE_PROTOCOL_VIOLATION, NULL);
         return;
     }
-    if (client->is_connect_received)
+    if (client->is_connect_received && !client->dialect) /* Redis keeps them over an AUTH. */
         client_remove_subs(client);
     client->is_connect_received = true;
     client->is_verbose = args.verbose;

@@ -96,7 +96,7 @@ static void warn_of_foreign_inbox(Client *client, Slice subject) {
 
 /* It asks once for each step. So even a server without memory lets an operator's tools subscribe.
  */
-static bool lacks_memory(const Client *client) {
+bool client_lacks_memory_for_sub(const Client *client) {
     enum { SUBSCRIPTIONS_PER_STEP = 64 };
     if (client->subs.len == 0 || client->subs.len % SUBSCRIPTIONS_PER_STEP != 0)
         return false;
@@ -119,7 +119,7 @@ void client_subscribe(Client *client, const NatsOp *op) {
         return;
     }
     const bool is_at_max = client->subs.len >= client->subs_max;
-    if (is_at_max || lacks_memory(client)) {
+    if (is_at_max || client_lacks_memory_for_sub(client)) {
         CLIENT_LOG(client, LOG_ERROR, "maximum subscriptions exceeded%s",
                    is_at_max ? "" : ": the server's memory is full");
         client_send_error(client, "maximum subscriptions exceeded");

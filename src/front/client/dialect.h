@@ -35,6 +35,9 @@ typedef struct DialectOps {
     bool (*on_login_due)(Client *client);
     /* As ConnOps.on_input_end. */
     void (*on_input_end)(Client *client);
+
+    /* As ConnOps.on_hung_up. It may be NULL. */
+    void (*on_hung_up)(Client *client);
 } DialectOps;
 
 struct ClientDialect {

@@ -8,10 +8,14 @@ redis_port_sources = files(
   'redis_multi.c',
   'redis_pipeline.c',
   'redis_port.c',
+  'redis_publish.c',
+  'redis_pubsub.c',
   'redis_rights.c',
   'redis_select.c',
   'redis_sentinel.c',
+  'redis_subscribe.c',
   'redis_survey.c',
+  'redis_sync.c',
 )
 redis_port_lib = static_library('redis_port', redis_port_sources, include_directories: inc,
   dependencies: [client_dep])

@@ -1,6 +1,6 @@
 /* CLIENT. Its list has the connections of this server that have the same login as the asker. */
 #include "front/client/clients.h"
-#include "front/redis/redis_private.h"
+#include "front/redis/redis_channels.h"
 #include "io/clock.h"
 #include "io/memory_share.h"
 #include "io/round.h"
@@ -63,14 +63,18 @@ static void write_line(const RedisConnection *connection, Buf *out) {
         url_write_address(out, slice_of_text(ip), port);
     }
     buf_printf(out,
-               " fd=%d name=%.*s age=%lld idle=%lld flags=%s db=%zu sub=%llu psub=0 ssub=0 "
+               " fd=%d name=%.*s age=%lld idle=%lld flags=%s db=%zu sub=%zu psub=%zu ssub=0 "
                "multi=%lld qbuf=%zu qbuf-free=0 argv-mem=0 multi-mem=%zu obl=0 oll=0 omem=%llu "
                "tot-mem=%llu events=r cmd=%.*s user=%.*s redir=-1 resp=%d lib-name=%.*s "
                "lib-ver=%.*s\n",
                connection->conn->watch.fd, SLICE_ARG(info.name),
                (long long)((now_ns - info.start_ns) / NS_PER_S),
-               (long long)((now_ns - info.last_activity_ns) / NS_PER_S), multi->is_open ? "x" : "N",
-               connection->database, (unsigned long long)info.subscriptions,
+               (long long)((now_ns - info.last_activity_ns) / NS_PER_S),
+               multi->is_open       ? "x"
+               : info.subscriptions ? "P"
+                                    : "N",
+               connection->database, redis_subscription_count(connection, CHANNEL_NAME),
+               redis_subscription_count(connection, CHANNEL_PATTERN),
                multi->is_open ? (long long)multi->queue.count : -1, connection->conn->kept.len,
                multi->queue.bytes.len, (unsigned long long)info.pending_bytes,
                (unsigned long long)info.pending_bytes + connection->conn->kept.len +

@@ -1,5 +1,5 @@
 /* A Redis connection as a dialect of the client listener: its input, its memory and its end. */
-#include "front/redis/redis_private.h"
+#include "front/redis/redis_channels.h"
 #include "io/clock.h"
 #include "io/memory_share.h"
 
@@ -259,6 +259,7 @@ static void on_input_end(Client *client) {
 
 static bool recheck_next(Client *client, size_t *at) {
     connection_of(client)->knows_database = false;
+    redis_recheck_subscriptions(connection_of(client));
     return false;
 }
 
@@ -284,6 +285,8 @@ static void on_close(Client *client, CloseReason reason) {
     if ((reason == CLOSE_MAX_CONNECTIONS && !connection->client) ||
         (reason == CLOSE_MAX_ACCOUNT_CONNECTIONS && connection->login.kind != REDIS_LOGIN_NONE))
         conn_append(client_conn(client), LIT("-ERR max number of clients reached\r\n"));
+    redis_forget_subscriptions(connection);
+    redis_publish_after_close(connection);
     release(connection);
 }
 
@@ -291,7 +294,9 @@ static void free_dialect(ClientDialect *dialect) {
     RedisConnection *connection = CONTAINER_OF(dialect, RedisConnection, dialect);
 
     release(connection);
+    redis_free_subscriptions(connection);
     buf_done(&connection->bucket);
+    buf_done(&connection->channel_bucket);
     buf_done(&connection->login.name);
     buf_done(&connection->name);
     buf_done(&connection->library);
@@ -306,6 +311,7 @@ static bool is_congested(Port *port) {
 ClientDialect *redis_connection_new(RedisPort *port) {
     static const DialectOps ops = {
         .port = {.kind = PORT_CLIENT,
+                 .deliver = redis_deliver,
                  .is_congested = is_congested,
                  .describe = client_describe,
                  .identify = client_identify,

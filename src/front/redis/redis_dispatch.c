@@ -1,6 +1,6 @@
 /* Decides where a command runs: in the call, in the open MULTI, or at the connection. */
 #include "base/ascii.h"
-#include "front/redis/redis_private.h"
+#include "front/redis/redis_channels.h"
 #include "io/clock.h"
 
 enum {
@@ -33,6 +33,10 @@ static const PortCommand PORT_COMMANDS[REDIS_COMMAND_COUNT] = {
     [REDIS_COMMAND_hello] = {redis_run_hello, NOT_IN_MULTI},
     [REDIS_COMMAND_info] = {redis_run_info},
     [REDIS_COMMAND_multi] = {redis_run_multi, PASSES_CALL | ACTS_ON_MULTI},
+    [REDIS_COMMAND_psubscribe] = {redis_run_psubscribe, NOT_IN_MULTI},
+    [REDIS_COMMAND_publish] = {redis_run_publish},
+    [REDIS_COMMAND_pubsub] = {redis_run_pubsub},
+    [REDIS_COMMAND_punsubscribe] = {redis_run_punsubscribe, NOT_IN_MULTI},
     [REDIS_COMMAND_quit] = {run_quit, ACTS_ON_MULTI},
     [REDIS_COMMAND_readonly] = {run_read_mode},
     [REDIS_COMMAND_readwrite] = {run_read_mode},
@@ -40,6 +44,8 @@ static const PortCommand PORT_COMMANDS[REDIS_COMMAND_COUNT] = {
     [REDIS_COMMAND_role] = {redis_run_role},
     [REDIS_COMMAND_select] = {redis_run_select},
     [REDIS_COMMAND_sentinel] = {redis_run_sentinel},
+    [REDIS_COMMAND_subscribe] = {redis_run_subscribe, NOT_IN_MULTI},
+    [REDIS_COMMAND_unsubscribe] = {redis_run_unsubscribe, NOT_IN_MULTI},
     [REDIS_COMMAND_unwatch] = {redis_run_unwatch, PASSES_CALL},
     [REDIS_COMMAND_wait] = {run_wait, PASSES_CALL},
 };
@@ -165,7 +171,11 @@ static bool run_at_leader(RedisConnection *connection, const RedisCommand *comma
 static bool run(RedisConnection *connection, const RedisCommand *command, RedisArgs args,
                 size_t size, RespOut out) {
     connection->last_command = command;
-    if (command->kind == REDIS_KIND_PORT)
+    if (redis_run_while_subscribed(connection, command, args, out))
+        return true;
+    /* A PUBLISH needs the leader only as a part of a unit. */
+    if (command->kind == REDIS_KIND_PORT ||
+        (command->id == REDIS_COMMAND_publish && !connection->multi.is_open))
         return run_at_port(connection, command, args, out);
     if (connection->multi.is_open)
         redis_multi_add_command(connection, command, args, size, out);

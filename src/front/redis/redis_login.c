@@ -1,6 +1,6 @@
 /* AUTH, HELLO and RESET. The client listener judges a login, perhaps after a while. Nothing is read
  * meanwhile, and the call is empty. */
-#include "front/redis/redis_private.h"
+#include "front/redis/redis_channels.h"
 
 /* The connection is closed at so many wrong passwords. */
 enum { FAILURES_MAX = 10 };
@@ -46,6 +46,7 @@ void redis_on_login(RedisConnection *connection) {
     else if (kind == REDIS_LOGIN_HELLO)
         finish_hello(connection);
     redis_send(connection, redis_out(connection));
+    redis_recheck_subscriptions(connection);
 }
 
 bool redis_on_refusal(RedisConnection *connection) {
@@ -150,6 +151,7 @@ void redis_run_hello(RedisConnection *connection, RedisArgs args, RespOut out) {
 
 void redis_run_reset(RedisConnection *connection, RedisArgs args, RespOut out) {
     redis_multi_clear(connection);
+    redis_forget_subscriptions(connection);
     connection->is_resp3 = connection->knows_database = false;
     connection->database = 0;
     buf_done(&connection->name);

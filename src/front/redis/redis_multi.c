@@ -1,6 +1,6 @@
 /* MULTI, EXEC, DISCARD, WATCH and UNWATCH. The connection queues a transaction, and EXEC adds it
  * to the call as one unit. */
-#include "front/redis/redis_private.h"
+#include "front/redis/redis_channels.h"
 
 /* The keys that one connection watches may take so much. A further WATCH gets an error. */
 enum { WATCHED_BYTES_MAX = 4 * 1024 * 1024 };
@@ -73,9 +73,12 @@ static void end_queueing(RedisConnection *connection, bool is_queued, RespOut ou
     redis_count_kept(connection);
 }
 
-static bool may_queue(RedisConnection *connection, const RedisCommand *command, RespOut out) {
+static bool may_queue(RedisConnection *connection, const RedisCommand *command, RedisArgs args,
+                      RespOut out) {
     if (command->kind == REDIS_KIND_PLAIN)
         return true;
+    if (command->id == REDIS_COMMAND_publish && !redis_may_publish(connection, args, out))
+        return false;
     if (!redis_use_database(connection, command->name, command->flags, out))
         return false;
     if (claim_bucket(connection))
@@ -92,7 +95,8 @@ void redis_multi_add_command(RedisConnection *connection, const RedisCommand *co
         resp_write_error(out, LIT("ERR WATCH inside MULTI is not allowed"));
         return;
     }
-    const bool is_queued = may_queue(connection, command, out) && has_room(connection, size, out);
+    const bool is_queued =
+        may_queue(connection, command, args, out) && has_room(connection, size, out);
     if (is_queued && !multi->is_aborted) {
         redis_queue_add_command(&multi->queue, command, args);
         multi->flags |= command->flags;

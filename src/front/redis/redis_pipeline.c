@@ -1,6 +1,6 @@
 /* A connection's call, and the order of its replies. The replies that the connection makes itself
  * wait for those of the units before them, so a pipeline of many MULTIs is still one call. */
-#include "front/redis/redis_private.h"
+#include "front/redis/redis_channels.h"
 #include "io/clock.h"
 #include "io/memory_share.h"
 
@@ -118,6 +118,7 @@ static void on_answer(RedisCall *call, const RedisAnswer *answer) {
         close_unanswered(connection, LIT("the leader's answer is malformed"));
         return;
     }
+    redis_publish_answered(connection, answer->published);
     if (answer->watched.len) {
         buf_append(&connection->multi.watched, answer->watched);
         redis_count_kept(connection);

@@ -1,6 +1,6 @@
 #include "front/redis/redis_port.h"
 
-#include "front/redis/redis_private.h"
+#include "front/redis/redis_channels.h"
 #include "io/clock.h"
 #include "monitor/metrics_text.h"
 
@@ -27,6 +27,7 @@ RedisPort *redis_port_new(Worker *main, const RedisFacts *facts) {
         port->workers[i].home = main->all[i];
         port->workers[i].port = port;
         list_init(&port->workers[i].connections);
+        list_init(&port->workers[i].closed_calls);
     }
     return port;
 }
@@ -36,6 +37,8 @@ void redis_port_free(RedisPort *port) {
         settings_done(&port->workers[i].settings);
         resp_request_done(&port->workers[i].request);
         buf_done(&port->workers[i].reply);
+        buf_done(&port->workers[i].message_head);
+        redis_free_closed_calls(&port->workers[i]);
     }
     mem_free(port);
 }

@@ -22,6 +22,9 @@ typedef struct RedisWorker {
     AtomicCount commands; /* INFO reads it on any worker. */
     RespRequest request;  /* It is the one that is being acted on. */
     Buf reply;            /* See redis_out. */
+    Buf message_head;     /* A delivery may come while reply is in use. */
+    Port marker_port;     /* It has the markers of redis/channel.h. */
+    List closed_calls;    /* See redis_publish_after_close. */
 } RedisWorker;
 
 struct RedisPort {
@@ -77,6 +80,8 @@ typedef struct RedisPipeline {
     size_t counted_bytes;
 } RedisPipeline;
 
+typedef struct RedisSubscriptions RedisSubscriptions;
+
 typedef struct RedisConnection {
     ClientDialect dialect;
     RedisPort *port;
@@ -90,8 +95,9 @@ typedef struct RedisConnection {
     const RedisCommand *last_command;
 
     size_t database;
-    bool knows_database; /* The next four are up to date. */
-    Buf bucket;
+    bool knows_database; /* The next five are up to date. */
+    Buf bucket, channel_bucket;
+    bool may_publish_all;
     RedisRights rights;
     AuthorText author;
     DeclaredBucket declared; /* It has no name unless the configuration declares the bucket. */
@@ -99,7 +105,8 @@ typedef struct RedisConnection {
     RedisLogin login;
     RedisMulti multi;
     RedisPipeline pipeline;
-    RedisTask *task; /* It is NULL unless a command waits. */
+    RedisSubscriptions *subscriptions; /* It may be NULL. */
+    RedisTask *task;                   /* It is NULL unless a command waits. */
     Buf name, library, library_version;
 
     size_t admitted_bytes;   /* io/conn_share.c counts so much of an unfinished request. */

@@ -1,5 +1,6 @@
 /* The selected database and the login's rights on it; SELECT and FLUSHALL. */
-#include "front/redis/redis_private.h"
+#include "bus/extensions.h"
+#include "front/redis/redis_channels.h"
 #include "proto/bucket.h"
 
 static Slice bucket_of(const RedisConnection *connection, size_t database) {
@@ -50,6 +51,11 @@ static void look_up(RedisConnection *connection, size_t database) {
                              : (RedisRights){0};
     author_text_write(&connection->author, client_author(client_port(connection->client)));
     connection->declared = find_declared(connection);
+
+    const Channels channels = redis_channels_of(connection);
+    redis_set_text(&connection->channel_bucket, channels.bucket);
+    connection->may_publish_all = extensions_may_publish(
+        client_port(connection->client), channels_subject(channels, CHANNEL_PATTERN, LIT("*")));
 }
 
 /* False: it has written the error. */
@@ -65,6 +71,8 @@ static bool prepare_call(RedisConnection *connection, RespOut out) {
         (RedisAccess){.js = js,
                       .account = account,
                       .bucket = buf_slice(&connection->bucket),
+                      .channel_bucket = buf_slice(&connection->channel_bucket),
+                      .may_publish = connection->may_publish_all,
                       .author = author_text(&connection->author),
                       .value_bytes_max = client_payload_max(connection->client),
                       .is_resp3 = connection->is_resp3,

@@ -1,0 +1,59 @@
+/* Lets a command wait until the servers have heard of each other's subscriptions. */
+#include "base/slice_list.h"
+#include "bus/generation.h"
+#include "front/redis/redis_channels.h"
+#include "io/clock.h"
+
+/* A server that stands still never answers. It learns of the subscriptions when it goes on, and
+ * this one still counts those that it has told of. */
+#define SYNC_WAIT_NS ((uint64_t)2 * NS_PER_S)
+
+typedef struct Sync {
+    RedisTask task;
+    RedisConnection *connection;
+    GenerationSync generations;
+    Timer timer;
+    RedisHandler *then;
+    Arena *arena;
+    RedisArgs args;
+} Sync;
+
+static void sync_free(RedisTask *task) {
+    Sync *sync = CONTAINER_OF(task, Sync, task);
+
+    list_remove(&sync->generations.link);
+    timer_cancel(sync->connection->conn->home, &sync->timer);
+    arena_free(sync->arena);
+    mem_free(sync);
+}
+
+static void on_timer(Timer *timer) {
+    Sync *sync = CONTAINER_OF(timer, Sync, timer);
+    RedisConnection *connection = sync->connection;
+
+    sync->then(connection, sync->args, redis_out(connection));
+    sync_free(&sync->task);
+    redis_task_end(connection, redis_out(connection));
+}
+
+void redis_sync(RedisConnection *connection, RedisHandler *then, RedisArgs args, RespOut out) {
+    Worker *home = connection->conn->home;
+
+    if (!home->cluster) {
+        then(connection, args, out);
+        return;
+    }
+    Sync *sync = mem_alloc(sizeof *sync);
+    Arena *arena = arena_new_small();
+    *sync = (Sync){.task.cancel = sync_free,
+                   .connection = connection,
+                   .generations.wake = &sync->timer,
+                   .then = then,
+                   .arena = arena,
+                   .args = {slice_list_copy(arena, args.at, args.len), args.len}};
+    link_init(&sync->generations.link);
+    timer_init(&sync->timer, on_timer);
+    timer_set(home, &sync->timer, home->now_ns + SYNC_WAIT_NS);
+    generation_sync(home->bus, GENERATION_FIRST, &sync->generations);
+    redis_task_begin(connection, &sync->task);
+}
