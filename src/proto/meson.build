@@ -35,6 +35,7 @@ proto_sources = files(
   'proxy_header.c',
   'redis/collection_json.c',
   'redis/redis_command.c',
+  'redis/grisu.c',
   'redis/redis_double.c',
   'redis/redis_key.c',
   'redis/resp_parse.c',

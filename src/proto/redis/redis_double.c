@@ -2,10 +2,10 @@
 
 #include <ctype.h>
 #include <errno.h>
-#include <float.h>
 #include <math.h>
-#include <stdio.h>
 #include <stdlib.h>
+
+#include "proto/redis/grisu.h"
 
 enum {
     TEXT_BYTES_MAX = 5 * 1024,
@@ -15,28 +15,6 @@ enum {
     DECIMALS_MAX = 6,
     SMALL_EXPONENT_MAX = 3,
 };
-
-/* It stands for d.ddd times ten to the exponent. */
-typedef struct Digits {
-    char at[32];
-    int len, exponent;
-} Digits;
-
-static Digits shortest_digits(double number) {
-    Digits digits;
-
-    for (int len = number < DBL_MIN ? 1 : DBL_DIG; len <= DBL_DECIMAL_DIG; len++) {
-        (void)snprintf(digits.at, sizeof digits.at, "%#.*e", len - 1, number);
-        digits.len = len;
-        if (len == DBL_DECIMAL_DIG || strtod(digits.at, NULL) == number)
-            break;
-    }
-    digits.exponent = (int)strtol(digits.at + digits.len + 2, NULL, 10);
-    memmove(digits.at + 1, digits.at + 2, (size_t)digits.len - 1);
-    while (digits.len > 1 && digits.at[digits.len - 1] == '0')
-        digits.len--;
-    return digits;
-}
 
 static void write_digits(Buf *out, const Digits *digits) {
     const int whole = digits->exponent + 1, decimals = digits->len - whole;
@@ -63,7 +41,7 @@ void redis_double_write(Buf *out, double number) {
     } else if (number <= 0x1p62 && number == (double)(uint64_t)number) {
         buf_append_u64(out, (uint64_t)number);
     } else {
-        const Digits digits = shortest_digits(number);
+        const Digits digits = grisu_digits(number);
         write_digits(out, &digits);
     }
 }

@@ -59,9 +59,9 @@ static void add_result(Combination *job, Slice name, double score) {
     } else if (job->output == TO_REPLY) {
         Member *member = members_get(&job->members, name);
         if (member)
-            member->score = without_minus_zero(aggregate(job, member->score, score));
+            member->score = aggregate(job, member->score, score);
         else
-            members_put(job->unit, &job->members, name, without_minus_zero(score));
+            members_put(job->unit, &job->members, name, score);
     } else if (job->type == COLLECTION_SET) {
         (void)collection_put(job->stored, &(Element){.name = name});
     } else {
