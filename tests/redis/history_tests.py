@@ -15,6 +15,7 @@ import time
 
 from lib.cluster.rig import ask
 from lib.resp.histories import BUCKET, Recorder, Workers, log_in, talk
+from lib.resp.history_commands import READS, KeyPair
 from lib.s3.deployments import LEADER_WAIT_S
 from lib.s3.failover import with_stalls
 from lib.server import until
@@ -184,25 +185,29 @@ def histories_are_linearizable_under_kills_freezes_and_cuts(context):
             recorder.assert_linearizable()
 
 
+def is_for_string(words):
+    return words[0] in ("GET", "INCR", "APPEND")
+
+
 class FaultyRelay:
-    """It stands between the clients and their servers, and counts the replies that it has falsified."""
+    """It stands between the clients and their servers, and counts the replies that it has falsified, for strings and for collections."""
 
     def __init__(self):
-        self.planted, self.first_replies = 0, {}
+        self.planted, self.first_replies = collections.Counter(), {}
 
     def repeat_writes(self, connection, commands):
         reply = talk(connection, commands)
-        if commands[0][0] not in ("INCR", "APPEND"):
+        if commands[0][0] not in ("INCR", "APPEND", "RPUSH"):
             return reply
-        self.planted += 1
+        self.planted[is_for_string(commands[0])] += 1
         return talk(connection, commands)
 
     def serve_stale_reads(self, connection, commands):
         reply = talk(connection, commands)
-        if commands[0][0] != "GET":
+        if commands[0][0] not in READS - {"WATCH"}:
             return reply
         stale = self.first_replies.setdefault(commands[0][1], reply)
-        self.planted += stale != reply
+        self.planted[is_for_string(commands[0])] += stale != reply
         return stale
 
 
@@ -215,8 +220,16 @@ def the_checker_catches_repeated_writes_and_stale_reads(context):
             with Workers() as workers:
                 recorder.start(workers, functools.partial(fault, relay))
                 # A single one can hide behind a concurrent SET.
-                workers.until(lambda relay=relay: relay.planted >= 100, "planted faults")
-            assert "Illegal" in recorder.verdicts(), fault.__name__
+                workers.until(
+                    lambda relay=relay: relay.planted[True] >= 100 and relay.planted[False] >= 20,
+                    "planted faults",
+                )
+            caught = {
+                KeyPair(pair).type
+                for pair, verdict in enumerate(recorder.verdicts())
+                if verdict == "Illegal"
+            }
+            assert "string" in caught and len(caught) > 1, (fault.__name__, caught)
 
 
 def count_through_a_kill(servers, key):

@@ -11,6 +11,7 @@ import threading
 import time
 
 from lib.paths import ROOT
+from lib.resp.history_commands import READS, KeyPair, padded, unpadded
 from lib.resp.wire import encode
 from lib.server import HANG_S, until
 from lib.wire import Closed
@@ -100,7 +101,7 @@ class Recorder:
         self.histories, self.lock = [[]], threading.Lock()
         self.unknown = 0  # of the last history
         self.answered_writes = [0] * len(servers)
-        self.values, self.clients = itertools.count(1000, 1000), itertools.count(1)
+        self.clients = itertools.count(1)
 
     def current_pair(self):
         with self.lock:
@@ -112,10 +113,12 @@ class Recorder:
     def record(self, pair, op, send):
         """op has at least its client, server and commands. It keeps no reply if the connection closes."""
         commands = op["commands"]
-        writes = any(words[0] not in ("GET", "WATCH") for words in commands)
+        writes = any(words[0] not in READS for words in commands)
         op["call"] = time.monotonic_ns()
         try:
-            op["reply"] = send([["MULTI"], *commands, ["EXEC"]] if op.get("multi") else commands)
+            op["reply"] = unpadded(
+                send(padded([["MULTI"], *commands, ["EXEC"]] if op.get("multi") else commands))
+            )
             op["return"] = time.monotonic_ns()
         finally:
             with self.lock:
@@ -126,14 +129,6 @@ class Recorder:
                     writes and "reply" in op and commands[0][0] != "PUT"
                 )
 
-    def choose_command(self, chance, key):
-        value = str(next(self.values))
-        reads = [["GET", key]] * 3
-        changes = [["INCR", key], ["APPEND", key, str(chance.randint(1, 9))]] * 2
-        return chance.choice(
-            [*reads, *changes, ["SET", key, value], ["SET", key, value, "NX"], ["DEL", key]]
-        )
-
     def start_client(self, workers, at, connect, exchange, operate):
         client = next(self.clients)
         chance = random.Random(f"{self.seed} {client}")
@@ -141,7 +136,7 @@ class Recorder:
         def step(connection):
             time.sleep(chance.expovariate(1 / THINK_S))
             pair = self.current_pair()
-            for op in operate(chance, *chance.sample(keys_of(pair), 2)):
+            for op in operate(KeyPair(pair), chance):
                 self.record(
                     pair,
                     op | {"client": client, "server": at},
@@ -149,27 +144,6 @@ class Recorder:
                 )
 
         workers.repeat(connect, step)
-
-    def redis_operations(self, chance, key, other):
-        match chance.choice(("command", "command", "command", "multi", "swap")):
-            case "command":
-                return [{"commands": [self.choose_command(chance, key)]}]
-            case "multi":
-                return [
-                    {
-                        "commands": [self.choose_command(chance, each) for each in (key, other)],
-                        "multi": True,
-                    }
-                ]
-        swap = [["SET", chance.choice((key, key, other)), str(next(self.values))]]
-        return [
-            {"commands": [["WATCH", key]]},
-            {"commands": [["GET", key]]},
-            {"commands": swap, "multi": True, "watched": key},
-        ]
-
-    def nats_operations(self, _chance, key, _other):
-        return [{"commands": [["PUT", key, str(next(self.values))]]}]
 
     def start(self, workers, relay=talk):
         """Each server gets two clients of Redis, and one of NATS. relay stands between the former and their server."""
@@ -180,17 +154,17 @@ class Recorder:
                     at,
                     lambda at=at: log_in(self.servers, at),
                     relay,
-                    self.redis_operations,
+                    KeyPair.redis_operations,
                 )
             self.start_client(
-                workers, at, lambda at=at: self.servers.wire(at), put, self.nats_operations
+                workers, at, lambda at=at: self.servers.wire(at), put, KeyPair.nats_operations
             )
 
     def read_pair(self, pair, at, connection, after_send=lambda: None):
         op = {
             "client": 0,
             "server": at,
-            "commands": [["GET", key] for key in keys_of(pair)],
+            "commands": [KeyPair(pair).read(key) for key in KeyPair(pair).keys],
             "multi": True,
         }
         self.record(pair, op, lambda commands: talk(connection, commands, after_send))
@@ -235,7 +209,3 @@ class Recorder:
         print(
             f"seed {self.seed}: {len(ops)} operations, {sum('reply' not in op for op in ops)} with an unknown outcome"
         )
-
-
-def keys_of(pair):
-    return [f"pair{pair}-0", f"pair{pair}-1"]

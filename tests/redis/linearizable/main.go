@@ -1,6 +1,6 @@
 // Linearizable reads histories of Redis clients as JSON from standard input, and has Porcupine
 // check each. It prints a JSON list with one verdict for each: Ok, Illegal, or Unknown if the time
-// ran out. A history is about two keys, whose names end in 0 and 1.
+// ran out. A history is about two keys, whose names end in 0 and 1, and which have one type.
 package main
 
 import (
@@ -30,6 +30,7 @@ type operation struct {
 type key struct {
 	value    string // No client writes an empty value, so that stands for an absent key.
 	watchers uint64 // These clients have watched the key since its last write.
+	collection
 }
 
 type database [2]key
@@ -41,6 +42,10 @@ func integer(number int64) string { return fmt.Sprintf(":%d\r\n", number) }
 func (db *database) find(name string) *key { return &db[name[len(name)-1]-'0'] }
 
 func (k *key) write(value string) { *k = key{value: value} }
+
+func (k *key) equal(other *key) bool {
+	return k.value == other.value && k.watchers == other.watchers && k.collection.equal(&other.collection)
+}
 
 func (k *key) increment() string {
 	number, err := strconv.ParseInt(k.value, 10, 64)
@@ -60,7 +65,7 @@ func (db *database) runCommand(client int, words []string) string {
 		if k.value == "" {
 			return absent
 		}
-		return fmt.Sprintf("$%d\r\n%s\r\n", len(k.value), k.value)
+		return bulk(k.value)
 	case "SET", "PUT": // PUT is a put through NATS.
 		if len(words) > 3 && words[3] == "NX" && k.value != "" {
 			return absent
@@ -73,7 +78,7 @@ func (db *database) runCommand(client int, words []string) string {
 		k.write(k.value + words[2])
 		return integer(int64(len(k.value)))
 	case "DEL":
-		if k.value == "" {
+		if k.value == "" && len(k.elements) == 0 {
 			return integer(0)
 		}
 		k.write("")
@@ -82,7 +87,7 @@ func (db *database) runCommand(client int, words []string) string {
 		k.watchers |= 1 << client
 		return ok
 	default:
-		panic("unknown command " + words[0])
+		return db.runOnCollection(words)
 	}
 }
 
@@ -110,6 +115,10 @@ var model = porcupine.Model{
 		db, op := state.(database), input.(*operation)
 		reply := db.run(op)
 		return op.Reply == "" || op.Reply == reply, db
+	},
+	Equal: func(a, b any) bool {
+		first, second := a.(database), b.(database)
+		return first[0].equal(&second[0]) && first[1].equal(&second[1])
 	},
 }
 
