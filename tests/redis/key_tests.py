@@ -11,6 +11,7 @@ from lib.blackbox.index_files import index_files
 from lib.bucket_data import as_lines, bucket, keys_of, kv_config
 from lib.cluster.backups import now, tool
 from lib.cluster.rig import ask, store
+from lib.resp.buckets import create_bucket
 from lib.resp.deployments import ACCOUNTS, PASSWORD, USER
 from lib.resp.wire import Error
 from lib.server import HANG_S, until
@@ -22,15 +23,6 @@ WRONGTYPE = Error("WRONGTYPE Operation against a key holding the wrong kind of v
 
 def now_ms():
     return time.time_ns() // 10**6
-
-
-def create_bucket(servers, **config):
-    with servers.wire() as wire:
-        ask(
-            wire,
-            "STREAM.CREATE.KV_redis0",
-            kv_config("redis0", allow_msg_ttl=True) | config,
-        )
 
 
 def fill(client, keys):
