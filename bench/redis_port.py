@@ -205,7 +205,7 @@ def beside(options: argparse.Namespace) -> None:
             assert client.pipeline([SET, ("SELECT", 1), SET]) == ["OK"] * 3
         member = servers[servers.leader()]
         puts = [str(options.generator), "--port", str(member.port), "--streams", "1000"]
-        puts += ["--subject", "$KV.redis0.*", "--stream", "KV_redis0", "--unordered", "1"]
+        puts += ["--subject", "$KV.redis0.*", "--stream", "KV_redis0"]
         puts += ["--connections", "30", "--outstanding", "30"]
         load = [valkey_program("valkey-benchmark"), "-h", "127.0.0.1", "-p", str(member.redis_port)]
         for name, database in ("alone", None), ("beside another bucket", 1), ("in that bucket", 0):

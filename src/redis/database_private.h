@@ -237,6 +237,8 @@ void round_ask_later(Round *round);
 
 /* It is the function of the round's fiber. */
 void round_run(void *cookie);
+/* The FLUSHDB of the round gets an error in place of its OK. */
+void round_refuse_flush(Round *round, ObjectResult result);
 /* This begins a unit of no call. unit_end ends it. */
 void round_begin_own_unit(Round *round);
 

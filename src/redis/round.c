@@ -177,15 +177,15 @@ static void propose(Round *round) {
 static void on_purged(ObjectStep *step, ApiCall *call, Stream *stream, ObjectResult result) {
     Round *round = CONTAINER_OF(step, Round, purge);
 
-    if (call && result.status == OBJECT_OK) {
-        answer_calls(round);
+    if (!call || result.status == OBJECT_NOT_DONE || result.status == OBJECT_OUTCOME_UNKNOWN) {
+        if (call)
+            object_abandon(call);
+        end(round, ADMITS_ALL);
         return;
     }
-    if (call && result.status == OBJECT_NOT_DONE)
-        object_abandon(call);
-    else if (call)
-        object_answer(call, result, NULL);
-    end(round, ADMITS_ALL);
+    if (result.status != OBJECT_OK)
+        round_refuse_flush(round, result);
+    answer_calls(round);
 }
 
 /* A purge depends on no state, so the entries that have waited may go first. */

@@ -93,6 +93,18 @@ static void add_flush(Round *round, ApiCall *call, size_t request_bytes) {
     round->is_flush = true;
 }
 
+void round_refuse_flush(Round *round, ObjectResult result) {
+    CallAnswer answer;
+    const bool is_read = call_answer_parse(buf_slice(&round->answers), &answer);
+
+    ASSERT(is_read);
+    buf_clear(&round->answers);
+    resp_write_errorf((RespOut){&round->answers}, "%s %.*s",
+                      result.status == OBJECT_FULL ? "OOM" : "ERR", SLICE_ARG(result.reason));
+    call_answer_write_end(&round->answers, &answer);
+    round->calls.at[0].answer_len = round->answers.len;
+}
+
 void round_begin_own_unit(Round *round) {
     unit_begin_call(&round->unit, NULL, &(Request){.value_bytes_max = UINT32_MAX}, &round->answers);
     unit_begin(&round->unit, stream_clock(unit_stream(&round->unit)));
