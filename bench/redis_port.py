@@ -35,9 +35,7 @@ class Store(NamedTuple):
 
     def cpu_s(self) -> float:
         """It includes the children that run scripts."""
-        lists = [
-            path for pid in self.pids for path in Path(f"/proc/{pid}/task").glob("*/children")
-        ]
+        lists = [path for pid in self.pids for path in Path(f"/proc/{pid}/task").glob("*/children")]
         children = [int(pid) for path in lists for pid in path.read_text().split()]
         stats = [Path(f"/proc/{pid}/stat").read_text() for pid in self.pids + children]
         ticks = [int(n) for stat in stats for n in stat.rpartition(") ")[2].split()[11:15]]
@@ -195,7 +193,9 @@ def cache(options: argparse.Namespace) -> None:
             used = re.findall(rb"used_memory:(\d+)", client.call("INFO", "memory"))[0]
             client.ok("CONFIG", "SET", "maxmemory", used, "maxmemory-policy", "allkeys-lru")
             theirs, their_keys = count_hits(client, keys), client.call("DBSIZE")
-        print(f"Zipf {exponent}: {ours:.1f} % with {held} keys; Valkey {theirs:.1f} % with {their_keys}")
+        print(
+            f"Zipf {exponent}: {ours:.1f} % with {held} keys; Valkey {theirs:.1f} % with {their_keys}"
+        )
 
 
 def beside(options: argparse.Namespace) -> None:

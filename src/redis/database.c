@@ -33,6 +33,10 @@ static void on_removed(ObjectState *state, const MsgSlot *slot) {
     sweep_on_removed(CONTAINER_OF(state, Database, state), slot);
 }
 
+static void on_superseded(ObjectState *state, Slice subject) {
+    sweep_on_changed(CONTAINER_OF(state, Database, state), subject);
+}
+
 static void done(ObjectState *state) {
     Database *database = CONTAINER_OF(state, Database, state);
 
@@ -43,7 +47,8 @@ static void done(ObjectState *state) {
     buf_done(&database->read_answer);
 }
 
-static const ObjectStateOps DATABASE_OPS = {sizeof(Database), init, stop, done, on_removed};
+static const ObjectStateOps DATABASE_OPS = {sizeof(Database), init,         stop, done,
+                                            on_removed,       on_superseded};
 
 Database *database_of(Stream *stream) {
     return object_state_get(stream, &DATABASE_OPS);

@@ -8,7 +8,7 @@ import time
 from datetime import datetime, timedelta
 
 from lib.blackbox.index_files import index_files
-from lib.bucket_data import as_lines, bucket, keys_of, kv_config
+from lib.bucket_data import as_lines, bucket, keys_of
 from lib.cluster.backups import now, tool
 from lib.cluster.rig import ask, store
 from lib.resp.buckets import create_bucket

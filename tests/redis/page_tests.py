@@ -17,7 +17,10 @@ def fill_each_type(client, prefix, count=300):
     assert client.call("HSET", f"{prefix}hash", *pairs) == count
     assert client.call("SADD", f"{prefix}set", *pairs[1::2]) == count
     assert client.call("ZADD", f"{prefix}zset", *pairs) == count
-    client.pipeline(("XADD", f"{prefix}stream", f"1-{number + 1}", "f", element(number)) for number in range(count))
+    client.pipeline(
+        ("XADD", f"{prefix}stream", f"1-{number + 1}", "f", element(number))
+        for number in range(count)
+    )
     return [prefix + kind for kind in ("list", "hash", "set", "zset", "stream")]
 
 
@@ -27,7 +30,9 @@ def assert_whole(client, prefix, count=300):
     assert sorted(client.call("HVALS", f"{prefix}hash")) == elements
     assert sorted(client.call("SMEMBERS", f"{prefix}set")) == elements
     assert client.call("ZRANGE", f"{prefix}zset", 0, -1) == elements
-    assert [fields[1] for _, fields in client.call("XRANGE", f"{prefix}stream", "-", "+")] == elements
+    assert [
+        fields[1] for _, fields in client.call("XRANGE", f"{prefix}stream", "-", "+")
+    ] == elements
 
 
 def endings(client, wire):
@@ -41,14 +46,18 @@ def endings(client, wire):
 
     def replace_in_multi(key):
         large = [element(number) for number in range(200)]
-        assert client.pipeline([("MULTI",), ("DEL", key), ("RPUSH", key, *large), ("DEL", key), ("EXEC",)])[-1] == [1, 200, 1]
+        assert client.pipeline(
+            [("MULTI",), ("DEL", key), ("RPUSH", key, *large), ("DEL", key), ("EXEC",)]
+        )[-1] == [1, 200, 1]
 
     return [
         lambda key: client.call("DEL", key),
         lambda key: client.ok("SET", key, "v"),
         lambda key: client.call("PEXPIRE", key, 1),
         lambda key: store(wire, f"$KV.redis0.{key}", key),
-        lambda key: store(wire, f"$KV.redis0.{key}", key, {"KV-Operation": "PURGE", "Nats-Rollup": "sub"}),
+        lambda key: store(
+            wire, f"$KV.redis0.{key}", key, {"KV-Operation": "PURGE", "Nats-Rollup": "sub"}
+        ),
         lambda key: ask(wire, "STREAM.PURGE.KV_redis0", {"filter": f"$KV.redis0.{key}"}),
         rename_over,
         rename_and_delete,
@@ -89,7 +98,9 @@ def a_queue_frees_its_pages_as_it_drains(context):
         full = private_messages(servers)
         assert client.call("LPOP", "queue", 4500) == [element(number) for number in range(4500)]
         assert private_messages(servers) < full / 8
-        assert client.call("RPOP", "queue", 1000) == [element(number) for number in range(4999, 4499, -1)]
+        assert client.call("RPOP", "queue", 1000) == [
+            element(number) for number in range(4999, 4499, -1)
+        ]
         assert client.call("EXISTS", "queue") == 0
         until_swept(servers)
 
@@ -110,7 +121,9 @@ def the_next_leader_frees_what_a_crash_has_left(context):
         with servers.client() as client:
             fill_each_type(client, "stays")
             staying = private_messages(servers)
-            push(client, "large", range(20000), size=1000)  # Its pages take the sweep several rounds.
+            push(
+                client, "large", range(20000), size=1000
+            )  # Its pages take the sweep several rounds.
             fill_each_type(client, "later")
         leader = servers.leader()
         with servers.client(leader) as client:
@@ -134,10 +147,17 @@ def a_key_that_has_lost_a_page_to_eviction_is_gone_as_a_whole(context):
         whole = private_messages(servers)
         for number in range(2000):
             client.ok("SET", f"filler{number}", "v" * 1000)
-            assert client.call("RPUSH", "list", "x") == 3001 + number  # That keeps the key and the last page young.
-            if servers.stream_info()["state"]["bytes"] > 1 << 19 and private_messages(servers) < whole:
+            assert (
+                client.call("RPUSH", "list", "x") == 3001 + number
+            )  # That keeps the key and the last page young.
+            if (
+                servers.stream_info()["state"]["bytes"] > 1 << 19
+                and private_messages(servers) < whole
+            ):
                 break
-        replies = client.pipeline([("MULTI",), ("INCR", "once"), ("LRANGE", "list", 0, -1), ("EXEC",)])
+        replies = client.pipeline(
+            [("MULTI",), ("INCR", "once"), ("LRANGE", "list", 0, -1), ("EXEC",)]
+        )
         assert replies[-1] == [1, []]
         assert client.call("EXISTS", "list") == 0
         until_swept(servers)
@@ -159,7 +179,9 @@ def what_NATS_clients_write_as_a_collection_is_checked(context):
     with context.start() as servers, servers.client() as client, servers.wire() as wire:
 
         def put(key, value, kind, **headers):
-            assert "seq" in json.loads(wire.request(f"$KV.redis0.{key}", value, {"HW-Type": kind, **headers}).data)
+            assert "seq" in json.loads(
+                wire.request(f"$KV.redis0.{key}", value, {"HW-Type": kind, **headers}).data
+            )
 
         push(client, "tree", range(300))
         head = wire.request("$JS.API.DIRECT.GET.KV_redis0.$KV.redis0.tree")
@@ -200,6 +222,10 @@ def a_million_elements_fit_into_256_MB_and_one_costs_a_few_pages(context):
             assert restarted.call("RPUSH", "list", "last") == count
             assert servers.stream_info()["state"]["last_seq"] - before <= 12
             restarted.ok("LTRIM", "list", -3, -1)
-            assert restarted.call("LRANGE", "list", 0, -1) == [element(count - 2), element(count - 1), b"last"]
+            assert restarted.call("LRANGE", "list", 0, -1) == [
+                element(count - 2),
+                element(count - 1),
+                b"last",
+            ]
         until(lambda: servers.stream_info()["state"]["messages"] == 2, "the sweep")
         assert peak(servers[0]) < limit

@@ -28,12 +28,21 @@ def a_full_bucket_refuses_what_grows_and_takes_what_frees(context):
         create_bucket(servers, num_replicas=len(servers), max_bytes=100_000)
         stored = until_refused(client, lambda number: ("SET", f"k{number}", VALUE))
         assert stored > 80
-        mixed = [("SET", "new", VALUE), ("GET", "k1"), ("SET", "k1", b"w" * 1000), ("APPEND", "k2", VALUE * 2)]
+        mixed = [
+            ("SET", "new", VALUE),
+            ("GET", "k1"),
+            ("SET", "k1", b"w" * 1000),
+            ("APPEND", "k2", VALUE * 2),
+        ]
         refused, read, replaced, grown = client.pipeline(mixed)
         assert (refused.code, read, replaced, grown.code) == ("OOM", VALUE, "OK", "OOM")
         unit = [("MULTI",), ("DEL", "k3"), ("SET", "large", VALUE * 3), ("EXEC",)]
         assert client.pipeline(unit)[-1].code == "OOM"
-        assert client.pipeline([("EXISTS", "new", "large"), ("GET", "k2"), ("GET", "k3")]) == [0, VALUE, VALUE]
+        assert client.pipeline([("EXISTS", "new", "large"), ("GET", "k2"), ("GET", "k3")]) == [
+            0,
+            VALUE,
+            VALUE,
+        ]
         assert client.call("DEL", "k3", "k4") == 2
         client.ok("SET", "new", VALUE)
 
@@ -48,15 +57,17 @@ def a_full_queue_leaves_its_workers_room_and_drains(context):
         for number in range(count):
             assert client.call("LMOVE", "queue", "active", "RIGHT", "LEFT") == element(number, 1000)
             assert client.call("HSET", "taken", number, VALUE) == 1
-            assert client.pipeline([("HDEL", "taken", number), ("LREM", "active", 1, element(number, 1000))]) == [1, 1]
-        client.call("DEL", "queue")
+            assert client.pipeline(
+                [("HDEL", "taken", number), ("LREM", "active", 1, element(number, 1000))]
+            ) == [1, 1]
+        client.call("DEL", "worker")
         until_swept(servers)
 
 
 @test(servers=(1,), heavy=True)
 def a_full_volume_refuses_what_grows_and_lets_a_queue_drain(context):
     servers = context.prepare(jetstream="max_file: 4GB, segment_bytes: 4MB")
-    with volume(servers[0].store, 96 * MIB), running(servers), servers.client() as client:
+    with volume(f"{servers[0].dir}/store", 96 * MIB), running(servers), servers.client() as client:
         client.ok("SET", "counter", "10")
         noise = random.Random(1).randbytes(100_000)
         count = until_refused(client, lambda number: ("RPUSH", "queue", element(number, 8) + noise))
@@ -80,13 +91,22 @@ def a_server_without_memory_refuses_what_grows_and_takes_deletes(context):
 
 def revision(servers, key):
     with servers.wire() as wire:
-        return wire.api("STREAM.MSG.GET.KV_cache", {"last_by_subj": f"$KV.cache.{key}"})["message"]["seq"]
+        return wire.api("STREAM.MSG.GET.KV_cache", {"last_by_subj": f"$KV.cache.{key}"})["message"][
+            "seq"
+        ]
 
 
 @test()
 def a_cache_of_one_line_evicts_and_keeps_the_keys_that_are_read(context):
-    conf = ACCOUNTS + '\nbuckets: [{account: A, name: cache, kind: kv, max_bytes: 200KB, evict: true, backup: false}]\n'
-    with context.start(conf=conf, redis="databases: [cache]") as servers, servers.client() as client, servers.client() as watcher:
+    conf = (
+        ACCOUNTS
+        + "\nbuckets: [{account: A, name: cache, kind: kv, max_bytes: 200KB, evict: true, backup: false}]\n"
+    )
+    with (
+        context.start(conf=conf, redis="databases: [cache]") as servers,
+        servers.client() as client,
+        servers.client() as watcher,
+    ):
         client.ok("SET", "unread", VALUE)
         client.ok("SET", "read", VALUE, "PXAT", 4_000_000_000_123)
         watcher.ok("WATCH", "read")
@@ -94,7 +114,10 @@ def a_cache_of_one_line_evicts_and_keeps_the_keys_that_are_read(context):
         for number in range(1000):
             client.ok("SET", f"k{number}", VALUE)
             assert client.call("GET", "read") == VALUE
-        assert client.pipeline([("EXISTS", "unread", "k0"), ("PEXPIRETIME", "read")]) == [0, 4_000_000_000_123]
+        assert client.pipeline([("EXISTS", "unread", "k0"), ("PEXPIRETIME", "read")]) == [
+            0,
+            4_000_000_000_123,
+        ]
         assert revision(servers, "read") > first
         assert watcher.pipeline([("MULTI",), ("SET", "read", "new"), ("EXEC",)])[-1] == ["OK"]
         state = servers.stream_info("cache")["state"]

@@ -31,13 +31,17 @@ void sweep_suspect(Database *database, uint64_t id) {
     round_ask_later(&database->round);
 }
 
-void sweep_on_removed(Database *database, const MsgSlot *slot) {
-    if (!database->sweep.trees.len || !(slot->size & MSG_HAS_HEADERS))
-        return;
-    const Slice subject = stream_slot_subject(database->state.stream, slot);
-    const uint64_t id = (uintptr_t)map64_remove(&database->sweep.trees, hash_slice(subject));
+void sweep_on_changed(Database *database, Slice subject) {
+    Map64 *trees = &database->sweep.trees;
+    const uint64_t id = trees->len ? (uintptr_t)map64_remove(trees, hash_slice(subject)) : 0;
+
     if (id)
         sweep_suspect(database, id);
+}
+
+void sweep_on_removed(Database *database, const MsgSlot *slot) {
+    if (database->sweep.trees.len && slot->size & MSG_HAS_HEADERS)
+        sweep_on_changed(database, stream_slot_subject(database->state.stream, slot));
 }
 
 /* A key that has expired counts until its message goes, as a touch may still renew it. */

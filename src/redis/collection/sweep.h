@@ -1,7 +1,8 @@
 /* The leader frees the pages of a tree whose key has gone or has another value, by whatever means.
  *
- * It knows the key of each tree. When the stream removes a message of such a key, the tree is a
- * suspect, and a round looks at it after its units. A new leader suspects all trees once. */
+ * It knows the key of each tree. When the stream removes or stores a message of such a key, the
+ * tree is a suspect, and a round looks at it after its units. A new leader suspects all trees once.
+ */
 #pragma once
 
 #include "base/map.h"
@@ -25,6 +26,7 @@ void sweep_watch(Stream *stream);
 void sweep_forget(Sweep *sweep);
 
 void sweep_suspect(Database *database, uint64_t id);
+void sweep_on_changed(Database *database, Slice subject);
 void sweep_on_removed(Database *database, const MsgSlot *slot);
 
 static inline bool sweep_has_work(const Sweep *sweep) {

@@ -18,14 +18,21 @@ def element(number, size=100):
 def push(client, key, numbers, size=100):
     numbers = list(numbers)
     for at in range(0, len(numbers), 1000):
-        reply = client.call("RPUSH", key, *(element(number, size) for number in numbers[at : at + 1000]))
+        reply = client.call(
+            "RPUSH", key, *(element(number, size) for number in numbers[at : at + 1000])
+        )
         assert not isinstance(reply, Error), reply
 
 
 def private_messages(servers, at=0):
     """The number of the records and pages of all trees."""
-    return sum(servers.stream_info(at=at, subjects_filter="$HW.C.>")["state"].get("subjects", {}).values())
+    return sum(
+        servers.stream_info(at=at, subjects_filter="$HW.C.>")["state"].get("subjects", {}).values()
+    )
 
 
 def until_swept(servers, left=0, at=0):
-    until(lambda: private_messages(servers, at) == left, lambda: f"{private_messages(servers, at)} pages, not {left}")
+    until(
+        lambda: private_messages(servers, at) == left,
+        lambda: f"{private_messages(servers, at)} pages, not {left}",
+    )

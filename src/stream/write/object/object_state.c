@@ -31,6 +31,12 @@ void object_states_on_removed(Stream *stream, const MsgSlot *slot) {
             state->ops->removed(state, slot);
 }
 
+void object_states_on_superseded(Stream *stream, Slice subject) {
+    for (ObjectState *state = stream->parts->object_states; state; state = state->next)
+        if (state->ops->superseded)
+            state->ops->superseded(state, subject);
+}
+
 void object_states_stop(Stream *stream) {
     for (ObjectState *state = stream->parts->object_states; state; state = state->next)
         if (state->ops->stop)
