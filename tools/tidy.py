@@ -30,6 +30,7 @@ MAY_INCLUDE = {  # docs/internals/architecture.md has the same table with the re
     "front/redis": ["base", "proto", "io", "tls", "bus", "auth", "journal", "stream", "catalog", "object", "redis", "jetstream", "monitor", "front/client"],
     "front/websocket": ["base", "proto", "io", "tls"],
     "cli": ["base"],
+    "lua": ["base", "proto"],
     "admin": ["base", "cli", "proto", "io"],
     "config": ["base", "proto", "io", "tls", "compression", "store", "bus", "auth", "stream", "object", "leafnode", "cluster", "front/client", "front/s3", "cli"],
     "check": ["base", "proto", "io", "store", "stream", "catalog", "jetstream", "cli", "config"],

@@ -40,6 +40,7 @@ proto_sources = files(
   'redis/redis_key.c',
   'redis/resp_parse.c',
   'redis/resp_write.c',
+  'redis/script_frame.c',
   'renaming.c',
   's2.c',
   'sealed_box.c',

@@ -98,7 +98,7 @@ static void run_read(ApiCall *call, Stream *stream, const ObjectMessage *message
         wait_cancel(&call->wait);
     if (unit->state == UNIT_WAITS && may_wait) {
         /* The call runs anew when the disk has answered. */
-    } else if (unit->done.units) {
+    } else if (unit->state == UNIT_LACKS_TEXT || unit->done.units) {
         unit_end_call(unit);
         object_answer(call, (ObjectResult){0},
                       &(ObjectMessage){.body = buf_slice(&database->read_answer)});

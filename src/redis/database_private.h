@@ -43,6 +43,7 @@ typedef enum UnitState {
     UNIT_POSTPONED, /* It needs a round, or the next one. */
     UNIT_UNSERVED,  /* The stream takes no writes now, and the sender should try again. */
     UNIT_EVICTED, /* It has missed a page of the key in Unit.error, and runs again without that. */
+    UNIT_LACKS_TEXT, /* It names a script that is unknown here, and that the sender may know. */
 } UnitState;
 
 /* It runs one unit after the other. */
@@ -54,6 +55,7 @@ struct Unit {
     Wait *wait;
     Arena *arena;
     size_t work_us; /* since the read or the turn began */
+    uint64_t total_work_us;
 
     /* These belong to the call. */
     ApiCall *call;

@@ -19,3 +19,4 @@ jetstream_sources += files(
 )
 subdir('collection')
 subdir('commands')
+subdir('script')

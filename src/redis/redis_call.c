@@ -4,6 +4,7 @@
 #include "object/bucket/bucket_ops.h"
 #include "object/bucket/declared_bucket.h"
 #include "redis/database_private.h"
+#include "redis/script/script_call.h"
 
 static bool may_publish(const RedisCommand *command) {
     return command->id == REDIS_COMMAND_publish || command->id == REDIS_COMMAND_eval ||
@@ -15,6 +16,7 @@ void redis_call_add_command(RedisCall *call, const RedisCommand *command, RedisA
     call->command_count++;
     call->writes |= command->flags & REDIS_WRITES;
     call->may_publish |= may_publish(command);
+    call->has_scripts |= is_script_command(command);
 }
 
 void redis_queue_add_command(RedisQueue *queue, const RedisCommand *command, RedisArgs args) {
@@ -22,6 +24,7 @@ void redis_queue_add_command(RedisQueue *queue, const RedisCommand *command, Red
     queue->count++;
     queue->writes |= command->flags & REDIS_WRITES;
     queue->may_publish |= may_publish(command);
+    queue->has_scripts |= is_script_command(command);
 }
 
 void redis_queue_add_reply(RedisQueue *queue, Slice reply) {
@@ -34,6 +37,7 @@ void redis_call_add_multi(RedisCall *call, const RedisQueue *queue, Slice watche
     call->command_count += 1 + queue->count;
     call->writes |= queue->writes;
     call->may_publish |= queue->may_publish;
+    call->has_scripts |= queue->has_scripts;
 }
 
 static Request request_of(const RedisCall *call) {
@@ -56,10 +60,14 @@ static void lose(RedisCall *call, Slice reason) {
 }
 
 static void finish(RedisCall *call, const CallAnswer *answer) {
+    if (call->has_scripts)
+        script_call_note_answer(call->access,
+                                slice_first(buf_slice(&call->units), answer->request_bytes),
+                                answer->replies);
     buf_consume(&call->units, answer->request_bytes);
     if (redis_call_is_empty(call)) {
         call->command_count = 0;
-        call->writes = call->may_publish = false;
+        call->writes = call->may_publish = call->has_scripts = false;
         buf_reset(&call->units);
     }
     call->done(call, &(RedisAnswer){.units = answer->units,
@@ -123,11 +131,12 @@ static void create_bucket(RedisCall *call) {
 /* The units up to the first write run here, on no keys. */
 static void run_without_bucket(RedisCall *call) {
     JetStream *js = call->access->js;
-    const Request request = request_of(call);
+    Request request = request_of(call);
     Buf body = {0};
     CallAnswer answer;
     Unit unit;
 
+    request.has_texts = true; /* The units see this server's own. */
     unit_init(&unit, NULL, call->access->bucket);
     unit.home = js->home;
     unit.account = call->access->account;
@@ -151,6 +160,18 @@ static void run_without_bucket(RedisCall *call) {
 
 /* ---- sending ---- */
 
+static bool asks_for_texts(const RedisCall *call, Slice body) {
+    CallAnswer answer;
+
+    return call->has_scripts && !call->has_texts && call_answer_parse(body, &answer) &&
+           !answer.units && !answer.awaited.len;
+}
+
+static void send_with_texts(RedisCall *call) {
+    call->has_texts = true;
+    send_to_leader(call);
+}
+
 static void on_answer(ObjectCall *sent, ObjectResult result, const ObjectMessage *message) {
     RedisCall *call = CONTAINER_OF(sent, RedisCall, sent);
     CallAnswer answer;
@@ -163,6 +184,8 @@ static void on_answer(ObjectCall *sent, ObjectResult result, const ObjectMessage
         run_without_bucket(call);
     else if (result.status != OBJECT_OK)
         refuse(call, result);
+    else if (asks_for_texts(call, message->body))
+        send_with_texts(call);
     else if (call_answer_parse(message->body, &answer) && answer.units &&
              answer.request_bytes <= call->units.len)
         finish(call, &answer);
@@ -171,9 +194,15 @@ static void on_answer(ObjectCall *sent, ObjectResult result, const ObjectMessage
 }
 
 static void send_to_leader(RedisCall *call) {
-    const Request request = request_of(call);
+    Request request = request_of(call);
+    Buf texts = {0};
 
+    if (call->has_texts)
+        script_call_write_texts(&texts, call->access, request.units);
+    request.texts = buf_slice(&texts);
+    request.has_texts = call->has_texts;
     request_write_end(&call->units, &request);
+    buf_done(&texts);
     call->sent.done = on_answer;
     object_call_send(&call->sent, &call->bucket,
                      call->writes ? &REDIS_WRITE_VERB : &REDIS_READ_VERB,
@@ -188,7 +217,7 @@ void redis_call_send(RedisCall *call, const RedisAccess *access) {
                                   .account = access->account,
                                   .bucket = access->bucket,
                                   .author = access->author};
-    call->has_created = false;
+    call->has_created = call->has_texts = false;
     send_to_leader(call);
 }
 
@@ -199,5 +228,5 @@ void redis_call_done(RedisCall *call) {
     buf_done(&call->config);
     buf_done(&call->units);
     call->command_count = 0;
-    call->writes = call->may_publish = false;
+    call->writes = call->may_publish = call->has_scripts = false;
 }

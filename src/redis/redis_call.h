@@ -61,7 +61,7 @@ struct RedisCall {
     /* The rest is private. */
     Buf units;
     size_t command_count;
-    bool writes, may_publish, has_created;
+    bool writes, may_publish, has_created, has_scripts, has_texts;
     const RedisAccess *access;
     ObjectAccess bucket;
     ObjectCall sent;
@@ -77,7 +77,7 @@ void redis_call_add_command(RedisCall *call, const RedisCommand *command, RedisA
 typedef struct RedisQueue {
     Buf bytes;
     size_t count;
-    bool writes, may_publish;
+    bool writes, may_publish, has_scripts;
 } RedisQueue;
 
 /* The command is as for redis_call_add_command, but no WATCH. The owner has checked the

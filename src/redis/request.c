@@ -8,7 +8,8 @@ enum {
     IS_RESP3 = 1,
     MAY_FLUSH = 2,
     MAY_PUBLISH = 4,
-    REQUEST_END_BYTES = 14,
+    HAS_TEXTS = 8,
+    REQUEST_END_BYTES = 18,
     ANSWER_END_BYTES = 20
 };
 
@@ -32,13 +33,16 @@ void request_write_multi(Buf *out, Slice watched, uint64_t count, Slice queue) {
 
 void request_write_end(Buf *out, const Request *request) {
     ASSERT(request->channel_bucket.len <= UINT8_MAX);
+    buf_append(out, request->texts);
     buf_append(out, request->channel_bucket);
     buf_append_char(out, (char)request->channel_bucket.len);
     bytes_append_u64(out, request->waiter);
     bytes_append_u32(out, request->value_bytes_max);
-    buf_append_char(out, (char)((request->is_resp3 ? IS_RESP3 : 0) |
-                                (request->may_flush ? MAY_FLUSH : 0) |
-                                (request->may_publish ? MAY_PUBLISH : 0)));
+    bytes_append_u32(out, (uint32_t)request->texts.len);
+    buf_append_char(
+        out,
+        (char)((request->is_resp3 ? IS_RESP3 : 0) | (request->may_flush ? MAY_FLUSH : 0) |
+               (request->may_publish ? MAY_PUBLISH : 0) | (request->has_texts ? HAS_TEXTS : 0)));
 }
 
 /* This moves the last len bytes of *from to *out_end. */
@@ -51,19 +55,21 @@ static bool cut_end(Slice *from, size_t len, Slice *out_end) {
 }
 
 bool request_parse(Slice body, Request *out_request) {
-    Slice end, bucket;
+    Slice end, bucket, texts;
 
     if (!cut_end(&body, REQUEST_END_BYTES, &end) || !cut_end(&body, (uint8_t)end.ptr[0], &bucket) ||
-        !body.len)
+        !cut_end(&body, bytes_get_u32(end.ptr + 13), &texts) || !body.len)
         return false;
     const char flags = end.ptr[end.len - 1];
     *out_request = (Request){.units = body,
                              .channel_bucket = bucket,
+                             .texts = texts,
                              .waiter = bytes_get_u64(end.ptr + 1),
                              .value_bytes_max = bytes_get_u32(end.ptr + 9),
                              .is_resp3 = flags & IS_RESP3,
                              .may_flush = flags & MAY_FLUSH,
-                             .may_publish = flags & MAY_PUBLISH};
+                             .may_publish = flags & MAY_PUBLISH,
+                             .has_texts = flags & HAS_TEXTS};
     return true;
 }
 

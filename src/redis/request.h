@@ -1,14 +1,21 @@
 /* The bodies of a Redis call and of its answer. Servers send them to each other, and receipts store
  * answers. Numbers are packed (stream/index/packed.h) unless they have a width.
  *
- *   request:    units | the bucket of its channels | u8 length of that | u64 waiter
- *               | u32 the largest value | u8 1 for RESP3, + 2 if it may flush, + 4 if it may
- * publish unit:       arguments, or of a MULTI: 0 | watched (len, bytes) | count | queue (len,
- * bytes) queue:      of each: arguments, or 0 | reply (len, bytes) arguments:  count | of each:
- * len, bytes answer:     replies | watched | published | awaited | u32 length of each of those
- * three | u32 units | u32 their bytes in the request published:  of each message: channel (len,
- * bytes) | payload (len, bytes)
- */
+ *   request:    units | texts | the bucket of its channels | u8 length of that | u64 waiter
+ *               | u32 the largest value | u32 length of texts | u8 flags (request.c)
+ *
+ *   unit:       arguments, or of a MULTI: 0 | watched (len, bytes) | count | queue (len, bytes)
+ *
+ *   queue:      of each: arguments, or 0 | reply (len, bytes)
+ *
+ *   arguments:  count | of each: len, bytes
+ *
+ *   answer:     replies | watched | published | awaited | u32 length of each of those three
+ *               | u32 units | u32 their bytes in the request
+ *
+ *   published:  of each message: channel (len, bytes) | payload (len, bytes)
+ *
+ * An answer without units, in which nothing is awaited, asks for the texts of scripts. */
 #pragma once
 
 #include "base/arena.h"
@@ -16,9 +23,10 @@
 
 typedef struct Request {
     Slice units, channel_bucket;
+    Slice texts; /* With has_texts, these are the scripts that the sender knows (script_call.h). */
     uint64_t waiter; /* The first unit has blocked under that id, unless it is 0. */
     uint32_t value_bytes_max;
-    bool is_resp3, may_flush, may_publish;
+    bool is_resp3, may_flush, may_publish, has_texts;
 } Request;
 
 /* It is a unit, or a part of a MULTI's queue. */

@@ -72,7 +72,7 @@ static bool run_call(Round *round, ApiCall *call, const Request *request, uint64
     unit_begin_call(unit, call, request, &round->answers);
     while (unit_run_next(unit, stream_clock(stream)) && is_open(round, stream, began_ns))
         continue;
-    if (unit->done.units) {
+    if (unit->state == UNIT_LACKS_TEXT || unit->done.units) {
         if (unit->written.units)
             add_receipt(round, stream, call);
         unit_end_call(unit);

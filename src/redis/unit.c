@@ -101,6 +101,7 @@ void unit_count_work(Unit *unit, size_t microseconds) {
         return;
     worker_spend(stream->group.home, microseconds * BUDGET_PER_US);
     unit->work_us += microseconds;
+    unit->total_work_us += microseconds;
     if (unit->work_us <= WORK_US_MAX)
         return;
     if (unit->round) {

@@ -76,10 +76,22 @@ server_sources = files(
   'system/varz_metrics.c',
   'system/varz_settings.c',
 )
-# The server looks for this program in its own directory, so building the server builds it too.
+# The server looks for these programs in its own directory, so building the server builds them too.
 helpers = [man_page] # so that "meson install --no-rebuild" works after a build of the server
 if libnats.found() and hiredis.found() and jansson.found()
   helpers += executable('holdwater-client', admin_sources, dependencies: admin_deps, install: true)
+endif
+holdwater_lua = executable(
+  'holdwater-lua',
+  holdwater_lua_sources,
+  include_directories: inc,
+  dependencies: [lua_deps, math],
+  c_args: cc.get_supported_arguments('-fno-sanitize=all', '-Wno-unused-command-line-argument'),
+  override_options: ['b_sanitize=none', 'b_pgo=off', 'b_lto=false'],
+  install: true,
+)
+if not is_disabler(holdwater_lua)
+  helpers += holdwater_lua
 endif
 holdwater = executable(
   'holdwater',

@@ -11,6 +11,7 @@ redis_port_sources = files(
   'redis_publish.c',
   'redis_pubsub.c',
   'redis_rights.c',
+  'redis_script.c',
   'redis_select.c',
   'redis_sentinel.c',
   'redis_subscribe.c',

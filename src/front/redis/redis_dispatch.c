@@ -2,6 +2,7 @@
 #include "base/ascii.h"
 #include "front/redis/redis_channels.h"
 #include "io/clock.h"
+#include "redis/script/script_call.h"
 
 enum {
     /* It may run while earlier commands are in the call. The others wait until that is answered. */
@@ -172,6 +173,8 @@ static bool run(RedisConnection *connection, const RedisCommand *command, RedisA
                 size_t size, RespOut out) {
     connection->last_command = command;
     if (redis_run_while_subscribed(connection, command, args, out))
+        return true;
+    if (is_script_command(command) && !redis_script_admit(connection, command, args, out))
         return true;
     /* A PUBLISH needs the leader only as a part of a unit. */
     if (command->kind == REDIS_KIND_PORT ||

@@ -4,11 +4,10 @@
 #include "bus/author.h"
 #include "front/redis/redis_port.h"
 #include "io/atomic_count.h"
+#include "proto/redis/redis_version.h"
 #include "proto/redis/resp_parse.h"
 #include "redis/redis_call.h"
 #include "stream/call/jetstream_root.h"
-
-#define REDIS_VERSION "7.2.4"
 
 /* A connection may have so much in a call, and as much in a MULTI, without asking for memory. */
 enum { REDIS_SMALL_BYTES = 16 * 1024 };
@@ -222,6 +221,12 @@ bool redis_multi_may_watch(RedisConnection *connection, size_t size, RespOut out
 /* This ends the MULTI, and forgets the watched keys. */
 void redis_multi_clear(RedisConnection *connection);
 RedisHandler redis_run_multi, redis_run_exec, redis_run_discard, redis_run_unwatch;
+
+/* ---- redis_script.c ---- */
+
+/* False: the command for scripts must not go to the leader, and is rejected. */
+bool redis_script_admit(RedisConnection *connection, const RedisCommand *command, RedisArgs args,
+                        RespOut out);
 
 /* ---- the commands that tell of the server ---- */
 
