@@ -169,7 +169,7 @@ def memory(options: argparse.Namespace) -> None:
 
 
 def count_hits(client: Resp, keys: list[int]) -> float:
-    """A client gets 20 keys at a time, and sets those that it has missed. The first half warms up."""
+    """A client gets 20 keys at a time, and sets the missing ones. The first half warms up."""
     hits = []
     for batch in itertools.batched(keys, 20, strict=False):
         values = client.pipeline(("GET", f"k{key:06}") for key in batch)
@@ -194,7 +194,7 @@ def cache(options: argparse.Namespace) -> None:
             client.ok("CONFIG", "SET", "maxmemory", used, "maxmemory-policy", "allkeys-lru")
             theirs, their_keys = count_hits(client, keys), client.call("DBSIZE")
         print(
-            f"Zipf {exponent}: {ours:.1f} % with {held} keys; Valkey {theirs:.1f} % with {their_keys}"
+            f"Zipf {exponent}: {ours:.1f} % of {held} keys; Valkey {theirs:.1f} % of {their_keys}"
         )
 
 
