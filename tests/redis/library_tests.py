@@ -4,6 +4,7 @@ import contextlib
 import csv
 import itertools
 import os
+import re
 import shutil
 import subprocess
 
@@ -24,6 +25,15 @@ def libraries_keep_caches_and_sessions(context):
         run_all(
             cluster, "python/django_cache.py", "python/flask_sessions.py", "javascript/sessions.mjs", "javascript/keyv.mjs",
             "ruby/rails_cache.rb", "php/sessions.php", "go transactions",
+        )
+
+
+@test(servers=(3,), heavy=True)
+def libraries_share_locks_rate_limits_and_channels(context):
+    with production(context.binary) as cluster:
+        run_all(
+            cluster, "python/django_redis_cache.py", "python/flask_limits.py", "python/redis_lock.py",
+            "javascript/rate_limits.mjs", "javascript/redlock.mjs", "javascript/socket_io.mjs", "go redsync",
         )
 
 
@@ -49,6 +59,8 @@ def check_cli(cluster, cli):
     commands = b"".join(encode("SET", key, "x" * (100 if key == "page:7" else 1)) for key in keys)
     assert "errors: 0, replies: 1500" in tool(cluster, cli, "n2", "--pipe", "--pipe-timeout", "0", input=commands)
     assert set(tool(cluster, cli, "n3", "--scan", "--pattern", "page:1*").split()) == {key for key in keys if key.startswith("page:1")}
+    report = tool(cluster, cli, "n1", "--bigkeys")
+    assert re.search(r"Biggest string found \S*page:7\S* has 100 bytes", report), report
 
 
 def check_benchmark(cluster, benchmark):
@@ -88,7 +100,7 @@ def steps_around_a_kill(cluster, programs):
 
 @test(servers=(3,), heavy=True)
 def libraries_see_only_a_pause_when_the_leader_is_killed(context):
-    programs = "python/counter.py django", "go counter"
+    programs = "python/counter.py django", "python/counter.py lock", "javascript/counter.mjs limiter", "go counter"
     with production(context.binary) as cluster:
         for _ in range(KILLS_MAX):
             with cluster.client() as client:
