@@ -93,10 +93,10 @@ static uint64_t trim(Collection *stream, const Options *options) {
                          ? minus_or_zero(len, (uint64_t)options->max_len)
                          : count_entries_before(stream, options->min_id);
     if (options->is_approximate) {
-        count = least(count, options->has_limit ? positive_or(options->limit, UINT64_MAX)
-                                                : TRIM_LIMIT_DEFAULT);
         if (count < len)
             count -= count % TRIM_STEP;
+        count = least(count, options->has_limit ? positive_or(options->limit, UINT64_MAX)
+                                                : TRIM_LIMIT_DEFAULT);
     }
     remove_ranks(stream, (Range){0, count});
     return count;
