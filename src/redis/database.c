@@ -33,8 +33,10 @@ static void on_removed(ObjectState *state, const MsgSlot *slot) {
     sweep_on_removed(CONTAINER_OF(state, Database, state), slot);
 }
 
-static void on_superseded(ObjectState *state, Slice subject) {
-    sweep_on_changed(CONTAINER_OF(state, Database, state), subject);
+/* Without a history, on_removed tells of the message that it replaces. */
+static void on_stored(ObjectState *state, Slice subject) {
+    if (state->stream->config->max_msgs_per_subject != 1)
+        sweep_on_changed(CONTAINER_OF(state, Database, state), subject);
 }
 
 static void done(ObjectState *state) {
@@ -47,8 +49,8 @@ static void done(ObjectState *state) {
     buf_done(&database->read_answer);
 }
 
-static const ObjectStateOps DATABASE_OPS = {sizeof(Database), init,         stop, done,
-                                            on_removed,       on_superseded};
+static const ObjectStateOps DATABASE_OPS = {sizeof(Database), init,     stop, done,
+                                            on_removed,       on_stored};
 
 Database *database_of(Stream *stream) {
     return object_state_get(stream, &DATABASE_OPS);
@@ -84,7 +86,9 @@ static void run_read(ApiCall *call, Stream *stream, const ObjectMessage *message
         large_get_wait(stream, &call->wait);
         return;
     }
-    if (database->round.phase == ROUND_PURGING || !request_parse(message->body, &request)) {
+    /* What has woken a waiter may be in the round that is under way. */
+    if (database->round.phase == ROUND_PURGING || !request_parse(message->body, &request) ||
+        request.waiter) {
         round_add(&database->round, call);
         return;
     }
@@ -98,7 +102,7 @@ static void run_read(ApiCall *call, Stream *stream, const ObjectMessage *message
         wait_cancel(&call->wait);
     if (unit->state == UNIT_WAITS && may_wait) {
         /* The call runs anew when the disk has answered. */
-    } else if (unit->state == UNIT_LACKS_TEXT || unit->done.units) {
+    } else if (unit_has_answer(unit)) {
         unit_end_call(unit);
         object_answer(call, (ObjectResult){0},
                       &(ObjectMessage){.body = buf_slice(&database->read_answer)});
@@ -169,5 +173,10 @@ static const BucketKind DATABASES = {LIT("Redis"), REDIS_LEVEL, bucket_kv_stream
 const ObjectVerb REDIS_READ_VERB = {LIT("redis.read"), VERB_READS, begin_read,
                                     .buckets = &DATABASES},
                  REDIS_WRITE_VERB = {LIT("redis.write"), VERB_COMMITS, begin_write,
+                                     .buckets = &DATABASES},
+                 REDIS_WAIT_VERB = {LIT("redis.wait"), VERB_READS, waiters_run_wait,
+                                    .buckets = &DATABASES},
+                 REDIS_LEAVE_VERB = {LIT("redis.leave"), VERB_READS, waiters_run_leave,
                                      .buckets = &DATABASES};
-const ObjectVerb *const REDIS_VERBS[] = {&REDIS_READ_VERB, &REDIS_WRITE_VERB, NULL};
+const ObjectVerb *const REDIS_VERBS[] = {&REDIS_READ_VERB, &REDIS_WRITE_VERB, &REDIS_WAIT_VERB,
+                                         &REDIS_LEAVE_VERB, NULL};

@@ -18,6 +18,7 @@
 #include "io/timer.h"
 #include "journal/queued_pause.h"
 #include "object/object_store.h"
+#include "proto/redis/collection_json.h"
 #include "redis/collection/sweep.h"
 #include "redis/key_message.h"
 #include "redis/request.h"
@@ -26,6 +27,7 @@
 #include "stream/write/object/object_state.h"
 
 typedef struct Round Round;
+typedef struct Waiters Waiters;
 
 enum {
     /* A read does no more work at once, and a round no more in one turn. */
@@ -44,6 +46,7 @@ typedef enum UnitState {
     UNIT_UNSERVED,  /* The stream takes no writes now, and the sender should try again. */
     UNIT_EVICTED, /* It has missed a page of the key in Unit.error, and runs again without that. */
     UNIT_LACKS_TEXT, /* It names a script that is unknown here, and that the sender may know. */
+    UNIT_BLOCKED,    /* It is a blocking command, and waits for what Unit.awaited says. */
 } UnitState;
 
 /* It runs one unit after the other. */
@@ -62,7 +65,7 @@ struct Unit {
     Request request; /* Its units are those that have not run yet. */
     RespOut out;
     size_t replies_at; /* in out */
-    Buf watched, published;
+    Buf watched, published, awaited;
     CallAnswer done, written; /* Their slices have only lengths. written ends at the last write. */
 
     /* These belong to the unit. */
@@ -129,6 +132,7 @@ struct Database {
     Round round;
     Map64 refreshes; /* refresh.c: sequence -> anything */
     Sweep sweep;
+    Waiters *waiters; /* It is NULL until a command has blocked. */
 };
 
 static inline void buf_reset(Buf *buf) {
@@ -139,7 +143,7 @@ static inline void buf_reset(Buf *buf) {
 
 /* ---- database.c ---- */
 
-extern const ObjectVerb REDIS_READ_VERB, REDIS_WRITE_VERB;
+extern const ObjectVerb REDIS_READ_VERB, REDIS_WRITE_VERB, REDIS_WAIT_VERB, REDIS_LEAVE_VERB;
 
 Database *database_of(Stream *stream);
 /* The bucket's config allows Redis calls. */
@@ -192,6 +196,10 @@ bool unit_run_next(Unit *unit, int64_t now_ns);
  */
 void unit_begin(Unit *unit, int64_t now_ns);
 bool unit_end(Unit *unit);
+/* The call has run a unit, or its next one blocks or lacks a script's text. */
+static inline bool unit_has_answer(const Unit *unit) {
+    return unit->done.units || unit->state == UNIT_BLOCKED || unit->state == UNIT_LACKS_TEXT;
+}
 /* This completes the answer in out. */
 void unit_end_call(Unit *unit);
 /* This runs a command of the current unit, which may be any that a client has sent. */
@@ -216,6 +224,25 @@ bool watched_keys_have_changed(Unit *unit, Slice watched);
 
 /* This runs a PUBLISH whose permission the connection has checked. */
 void unit_publish(Unit *unit, RedisArgs args);
+
+/* ---- blocking.c ---- */
+
+/* The unit is this one command, and has run. */
+void unit_block_if_null(Unit *unit, RedisArgs args);
+/* It is 0-0 if the stream has no entries. */
+EntryId last_entry_id(struct Collection *stream);
+
+/* ---- waiters.c ---- */
+
+void waiters_run_wait(ApiCall *call, Stream *stream, const ObjectMessage *message);
+void waiters_run_leave(ApiCall *call, Stream *stream, const ObjectMessage *message);
+/* The call of that waiter has run, so no element is kept for it any more. */
+void waiters_on_return(Waiters *all, uint64_t waiter);
+/* The round's units have run. */
+void waiters_look(Waiters *all);
+/* The writes that the last look has seen are dropped. */
+void waiters_look_again(Waiters *all);
+void waiters_abandon(Waiters *all);
 
 /* ---- prefetch.c ---- */
 

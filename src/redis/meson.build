@@ -1,6 +1,7 @@
 # Key-value buckets as Redis databases: the calls of the port, and the rounds in which a bucket's
 # leader runs them. commands/ has the commands.
 jetstream_sources += files(
+  'blocking.c',
   'channel.c',
   'database.c',
   'key_message.c',
@@ -14,6 +15,7 @@ jetstream_sources += files(
   'unit.c',
   'unit_limits.c',
   'unit_run.c',
+  'waiters.c',
   'watch.c',
   'writes.c',
 )

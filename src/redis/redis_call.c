@@ -3,8 +3,10 @@
 #include "catalog/bucket_change.h"
 #include "object/bucket/bucket_ops.h"
 #include "object/bucket/declared_bucket.h"
+#include "redis/blocking.h"
 #include "redis/database_private.h"
 #include "redis/script/script_call.h"
+#include "stream/index/packed.h"
 
 static bool may_publish(const RedisCommand *command) {
     return command->id == REDIS_COMMAND_publish || command->id == REDIS_COMMAND_eval ||
@@ -47,6 +49,7 @@ static Request request_of(const RedisCall *call) {
 
     return (Request){.units = buf_slice(&call->units),
                      .channel_bucket = access->channel_bucket,
+                     .waiter = call->waiter,
                      .value_bytes_max = (uint32_t)max,
                      .is_resp3 = access->is_resp3,
                      .may_flush = access->may_flush,
@@ -59,12 +62,32 @@ static void lose(RedisCall *call, Slice reason) {
     call->done(call, &(RedisAnswer){.is_lost = true, .reason = reason});
 }
 
+static size_t read_first(const RedisCall *call, RequestItem *out_item) {
+    Slice rest = buf_slice(&call->units);
+
+    (void)request_read_unit(&rest, call->access->js->home->turn, out_item);
+    return call->units.len - rest.len;
+}
+
+static void replace_first(RedisCall *call, Slice unit) {
+    Buf units = {0};
+
+    buf_append(&units, unit);
+    buf_append(&units, slice_from_at(buf_slice(&call->units), read_first(call, &(RequestItem){0})));
+    buf_done(&call->units);
+    call->units = units;
+}
+
 static void finish(RedisCall *call, const CallAnswer *answer) {
+    Slice awaited = answer->awaited, blocked;
+
     if (call->has_scripts)
         script_call_note_answer(call->access,
                                 slice_first(buf_slice(&call->units), answer->request_bytes),
                                 answer->replies);
     buf_consume(&call->units, answer->request_bytes);
+    if (packed_read_slice(&awaited, &blocked) && blocked.len)
+        replace_first(call, blocked);
     if (redis_call_is_empty(call)) {
         call->command_count = 0;
         call->writes = call->may_publish = call->has_scripts = false;
@@ -73,7 +96,26 @@ static void finish(RedisCall *call, const CallAnswer *answer) {
     call->done(call, &(RedisAnswer){.units = answer->units,
                                     .replies = answer->replies,
                                     .watched = answer->watched,
-                                    .published = answer->published});
+                                    .published = answer->published,
+                                    .awaited = awaited});
+}
+
+bool redis_call_first_blocks(const RedisCall *call, uint64_t *out_timeout_ms) {
+    RequestItem item;
+    Blocking blocking;
+
+    (void)read_first(call, &item);
+    if (!blocking_parse(item.args, &blocking))
+        return false;
+    *out_timeout_ms = blocking.timeout_ms;
+    return true;
+}
+
+void redis_call_answer_first(RedisCall *call, Slice reply) {
+    RequestItem item;
+    const uint32_t bytes = (uint32_t)read_first(call, &item);
+
+    finish(call, &(CallAnswer){.replies = reply, .units = 1, .request_bytes = bytes});
 }
 
 static const char *error_code_of(ObjectStatus status) {
@@ -146,7 +188,7 @@ static void run_without_bucket(RedisCall *call) {
         continue;
     unit_end_call(&unit);
     unit_done(&unit);
-    if (call_answer_parse(buf_slice(&body), &answer) && answer.units)
+    if (call_answer_parse(buf_slice(&body), &answer) && (answer.units || answer.awaited.len))
         finish(call, &answer);
     else if (!call->access->may_create)
         refuse(call, (ObjectResult){OBJECT_DENIED,
@@ -177,7 +219,8 @@ static void on_answer(ObjectCall *sent, ObjectResult result, const ObjectMessage
     CallAnswer answer;
 
     if (result.status == OBJECT_NOT_DONE)
-        lose(call, result.reason);
+        call->done(call,
+                   &(RedisAnswer){.is_lost = true, .is_undone = true, .reason = result.reason});
     else if (result.status == OBJECT_OUTCOME_UNKNOWN)
         lose(call, LIT("the outcome of a write is unknown"));
     else if (result.status == OBJECT_NO_BUCKET)
@@ -186,7 +229,7 @@ static void on_answer(ObjectCall *sent, ObjectResult result, const ObjectMessage
         refuse(call, result);
     else if (asks_for_texts(call, message->body))
         send_with_texts(call);
-    else if (call_answer_parse(message->body, &answer) && answer.units &&
+    else if (call_answer_parse(message->body, &answer) && (answer.units || answer.awaited.len) &&
              answer.request_bytes <= call->units.len)
         finish(call, &answer);
     else

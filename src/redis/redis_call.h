@@ -43,13 +43,15 @@ typedef struct RedisAnswer {
     /* No leader was found in time, or the outcome of a write is unknown. No reply would be true, so
      * the owner closes its connection. The other fields are empty. */
     bool is_lost;
-    Slice reason;  /* It says for the log why the call is lost. */
-    size_t units;  /* So many of the first units are answered, and at least one. */
-    Slice replies; /* Each of them has one reply, in the protocol of the access. */
+    bool is_undone; /* It is lost, and none of its units has taken effect. */
+    Slice reason;   /* It says for the log why the call is lost. */
+    size_t units;   /* So many of the first units are answered: at least one, unless it blocks. */
+    Slice replies;  /* Each of them has one reply, in the protocol of the access. */
     /* The WATCH commands among them have seen these. The owner appends them to those that it has
      * for this database, and gives all to redis_call_add_multi. */
     Slice watched;
     Slice published; /* The owner publishes these messages of the units now (request.h). */
+    Slice awaited;   /* Unless it is empty, the next unit blocks on these keys (blocking.h). */
 } RedisAnswer;
 
 /* It is embedded in its owner. Zeroed but for done, it is empty and idle. */
@@ -58,6 +60,7 @@ struct RedisCall {
     /* It runs once for each send, and never within the send. It may add to, send or free the call.
      * When JetStream shuts down, it does not run. */
     void (*done)(RedisCall *call, const RedisAnswer *answer);
+    uint64_t waiter; /* The owner sets it while the first unit is blocked. */
     /* The rest is private. */
     Buf units;
     size_t command_count;
@@ -100,5 +103,9 @@ static inline bool redis_call_is_full(const RedisCall *call) {
 
 /* The call is idle and not empty. */
 void redis_call_send(RedisCall *call, const RedisAccess *access);
+/* These two are for a call that has been sent, and is idle and not empty. */
+bool redis_call_first_blocks(const RedisCall *call, uint64_t *out_timeout_ms);
+/* This runs done as if the leader had given that reply to the first unit. */
+void redis_call_answer_first(RedisCall *call, Slice reply);
 /* This cancels the call and frees its units, so it is empty and idle. The leader may still act. */
 void redis_call_done(RedisCall *call);

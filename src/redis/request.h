@@ -51,7 +51,7 @@ bool request_read_queued(Slice *from, Arena *arena, RequestItem *out_item);
 
 typedef struct CallAnswer {
     Slice replies, watched, published;
-    Slice awaited; /* Unless it is empty, the next unit blocks. */
+    Slice awaited; /* Unless it is empty, the next unit blocks (blocking.h). */
     uint32_t units, request_bytes;
 } CallAnswer;
 

@@ -100,6 +100,8 @@ static void abandon_waiting(Round *round) {
     for (Link *link; (link = list_pop_front(&round->waiting));)
         object_abandon(CONTAINER_OF(link, ApiCall, wait.link));
     map64_done(&round->unit.database->refreshes);
+    if (round->unit.database->waiters)
+        waiters_abandon(round->unit.database->waiters);
     round->is_asked = false;
 }
 
@@ -109,6 +111,8 @@ static void abandon_calls(Round *round) {
         object_abandon(round->calls.at[i].call);
     if (round->is_stopped)
         abandon_waiting(round);
+    if (round->unit.database->waiters)
+        waiters_look_again(round->unit.database->waiters);
     end(round, ADMITS_ALL);
 }
 
@@ -117,6 +121,8 @@ static void run_again(Round *round, RoundAdmission admission) {
     while (round->calls.len)
         list_push_front(&round->waiting, &vec_pop(&round->calls).call->wait.link);
     round->is_asked = true;
+    if (round->unit.database->waiters)
+        waiters_look_again(round->unit.database->waiters);
     end(round, admission);
 }
 

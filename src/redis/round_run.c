@@ -72,7 +72,9 @@ static bool run_call(Round *round, ApiCall *call, const Request *request, uint64
     unit_begin_call(unit, call, request, &round->answers);
     while (unit_run_next(unit, stream_clock(stream)) && is_open(round, stream, began_ns))
         continue;
-    if (unit->state == UNIT_LACKS_TEXT || unit->done.units) {
+    if (unit_has_answer(unit)) {
+        if (request->waiter && unit->database->waiters)
+            waiters_on_return(unit->database->waiters, request->waiter);
         if (unit->written.units)
             add_receipt(round, stream, call);
         unit_end_call(unit);
@@ -139,4 +141,6 @@ void round_run(void *cookie) {
         refresh_write(round);
     if (!round->is_flush && !round->is_stopped && sweep_has_work(&unit->database->sweep))
         sweep_run(unit->database);
+    if (unit->database->waiters)
+        waiters_look(unit->database->waiters);
 }

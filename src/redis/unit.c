@@ -28,6 +28,7 @@ void unit_init(Unit *unit, Database *database, Slice bucket) {
 void unit_done(Unit *unit) {
     buf_done(&unit->watched);
     buf_done(&unit->published);
+    buf_done(&unit->awaited);
     buf_done(&unit->error);
     buf_done(&unit->subject);
     buf_done(&unit->headers);

@@ -77,6 +77,8 @@ static void run_item(Unit *unit, const RequestItem *item) {
         unit_fail(unit, "ERR the bucket's stream denies purges");
     else
         unit->state = UNIT_POSTPONED;
+    if (item->args.len)
+        unit_block_if_null(unit, item->args);
 }
 
 void unit_begin(Unit *unit, int64_t now_ns) {
@@ -160,6 +162,8 @@ bool unit_run_next(Unit *unit, int64_t now_ns) {
 void unit_end_call(Unit *unit) {
     unit->done.watched.ptr = unit->watched.ptr;
     unit->done.published.ptr = unit->published.ptr;
+    unit->done.awaited = buf_slice(&unit->awaited);
     call_answer_write_end(unit->out.buf, &unit->done);
+    buf_reset(&unit->awaited);
     buf_reset(&unit->published);
 }

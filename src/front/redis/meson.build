@@ -1,4 +1,5 @@
 redis_port_sources = files(
+  'redis_blocking.c',
   'redis_client_command.c',
   'redis_command_command.c',
   'redis_connection.c',

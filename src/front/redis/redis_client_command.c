@@ -70,9 +70,10 @@ static void write_line(const RedisConnection *connection, Buf *out) {
                connection->conn->watch.fd, SLICE_ARG(info.name),
                (long long)((now_ns - info.start_ns) / NS_PER_S),
                (long long)((now_ns - info.last_activity_ns) / NS_PER_S),
-               multi->is_open       ? "x"
-               : info.subscriptions ? "P"
-                                    : "N",
+               multi->is_open        ? "x"
+               : connection->blocked ? "b"
+               : info.subscriptions  ? "P"
+                                     : "N",
                connection->database, redis_subscription_count(connection, CHANNEL_NAME),
                redis_subscription_count(connection, CHANNEL_PATTERN),
                multi->is_open ? (long long)multi->queue.count : -1, connection->conn->kept.len,

@@ -1,4 +1,5 @@
 /* A Redis connection as a dialect of the client listener: its input, its memory and its end. */
+#include "front/redis/redis_blocking.h"
 #include "front/redis/redis_channels.h"
 #include "io/clock.h"
 #include "io/memory_share.h"
@@ -257,9 +258,14 @@ static void on_input_end(Client *client) {
     client_close(client, CLOSE_CLIENT, NULL);
 }
 
+static void on_hung_up(Client *client) {
+    redis_blocked_on_hung_up(connection_of(client));
+}
+
 static bool recheck_next(Client *client, size_t *at) {
     connection_of(client)->knows_database = false;
     redis_recheck_subscriptions(connection_of(client));
+    redis_blocked_recheck(connection_of(client));
     return false;
 }
 
@@ -329,6 +335,7 @@ ClientDialect *redis_connection_new(RedisPort *port) {
         .on_refusal = on_refusal,
         .on_login_due = on_login_due,
         .on_input_end = on_input_end,
+        .on_hung_up = on_hung_up,
     };
     RedisConnection *connection = mem_zalloc(sizeof *connection);
 

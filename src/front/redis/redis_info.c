@@ -30,8 +30,9 @@ static void write_server(const RedisConnection *connection, const RedisSizes *si
 }
 
 static void write_clients(const RedisConnection *connection, const RedisSizes *sizes, Buf *out) {
-    buf_printf(out, "connected_clients:%llu\r\nblocked_clients:0\r\n",
-               (unsigned long long)atomic_count_get(&connection->port->connections));
+    buf_printf(out, "connected_clients:%llu\r\nblocked_clients:%llu\r\n",
+               (unsigned long long)atomic_count_get(&connection->port->connections),
+               (unsigned long long)atomic_count_get(&connection->port->blocked));
 }
 
 static void write_bytes(Buf *out, const char *field, uint64_t bytes) {

@@ -1,5 +1,6 @@
 /* A connection's call, and the order of its replies. The replies that the connection makes itself
  * wait for those of the units before them, so a pipeline of many MULTIs is still one call. */
+#include "front/redis/redis_blocking.h"
 #include "front/redis/redis_channels.h"
 #include "io/clock.h"
 #include "io/memory_share.h"
@@ -103,11 +104,27 @@ static void close_unanswered(RedisConnection *connection, Slice reason) {
     client_close(connection->client, CLOSE_NO_ANSWER, NULL);
 }
 
+/* The limit for blocked connections counts the call meanwhile. */
+static void block(RedisConnection *connection, Slice keys) {
+    RedisPipeline *pipeline = &connection->pipeline;
+
+    memory_share_give(SHARE_HELD, pipeline->counted_bytes);
+    pipeline->counted_bytes = 0;
+    pipeline->is_sent = true;
+    redis_block(connection, keys);
+}
+
 static void on_answer(RedisCall *call, const RedisAnswer *answer) {
     RedisConnection *connection = CONTAINER_OF(call, RedisConnection, pipeline.call);
     RedisPipeline *pipeline = &connection->pipeline;
 
     pipeline->is_sent = false;
+    if (answer->is_undone && redis_call_first_blocks(call, &(uint64_t){0})) {
+        block(connection, (Slice){0});
+        return;
+    }
+    if (answer->units)
+        redis_unblock(connection, true);
     if (answer->is_lost) {
         close_unanswered(connection, answer->reason);
         return;
@@ -122,6 +139,10 @@ static void on_answer(RedisCall *call, const RedisAnswer *answer) {
     if (answer->watched.len) {
         buf_append(&connection->multi.watched, answer->watched);
         redis_count_kept(connection);
+    }
+    if (answer->awaited.len) {
+        block(connection, answer->awaited);
+        return;
     }
     count_call(pipeline);
     if (!redis_call_is_empty(call)) {
@@ -143,6 +164,7 @@ void redis_pipeline_send(RedisConnection *connection) {
     client_pause(connection->client);
     count_call(pipeline);
     pipeline->is_sent = true;
+    pipeline->sent_ns = connection->conn->home->now_ns;
     redis_call_send(&pipeline->call, &pipeline->access);
 }
 
@@ -185,6 +207,7 @@ void redis_pipeline_init(RedisConnection *connection) {
 
 void redis_pipeline_done(RedisConnection *connection) {
     timer_cancel(connection->conn->home, &connection->retry_timer);
+    redis_unblock(connection, false);
     redis_call_done(&connection->pipeline.call);
     count_call(&connection->pipeline);
     buf_done(&connection->pipeline.later);

@@ -30,7 +30,7 @@ struct RedisPort {
     Worker *home;
     RedisFacts facts;
     uint64_t start_ns;
-    AtomicCount connections, total_connections;
+    AtomicCount connections, total_connections, blocked;
     RedisWorker workers[]; /* by index */
 };
 
@@ -70,7 +70,8 @@ typedef struct RedisMulti {
 typedef struct RedisPipeline {
     RedisCall call;
     RedisAccess access;
-    bool is_sent;
+    bool is_sent; /* It stays so while the call is blocked. */
+    uint64_t sent_ns;
     bool ends_call;       /* Nothing more is added to it. */
     bool ends_with_watch; /* That is its last unit. */
     size_t units_added, units_answered;
@@ -79,6 +80,7 @@ typedef struct RedisPipeline {
     size_t counted_bytes;
 } RedisPipeline;
 
+typedef struct RedisBlocked RedisBlocked;
 typedef struct RedisSubscriptions RedisSubscriptions;
 
 typedef struct RedisConnection {
@@ -105,6 +107,7 @@ typedef struct RedisConnection {
     RedisMulti multi;
     RedisPipeline pipeline;
     RedisSubscriptions *subscriptions; /* It may be NULL. */
+    RedisBlocked *blocked;             /* It is NULL unless a command blocks. */
     RedisTask *task;                   /* It is NULL unless a command waits. */
     Buf name, library, library_version;
 

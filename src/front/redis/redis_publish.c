@@ -128,7 +128,8 @@ void redis_publish_after_close(RedisConnection *connection) {
     RedisPipeline *pipeline = &connection->pipeline;
     const Slice bucket = pipeline->access.channel_bucket;
 
-    if (!pipeline->call.may_publish || !pipeline->call.sent.open ||
+    /* The call of a blocked connection must not be tried again, as it would take an element. */
+    if (!pipeline->call.may_publish || connection->blocked || !pipeline->call.sent.open ||
         !client_user(connection->client))
         return;
     ClosedCall *closed = mem_alloc(sizeof *closed + bucket.len);

@@ -152,18 +152,21 @@ bool check_timeout(Unit *unit, int64_t timeout_ms) {
            refuse(unit, "ERR timeout is out of range");
 }
 
-bool argument_timeout(Unit *unit, Slice text, int64_t *out_ms) {
+bool timeout_parse(Slice text, int64_t *out_ms) {
     long double seconds;
 
     if (!long_double_parse(text, &seconds))
-        return refuse(unit, "ERR timeout is not a float or out of range");
+        return false;
     const long double ms = seconds * MS_PER_SECOND;
     int64_t timeout_ms = ms <= -1 ? -1 : ms >= INT64_MAX ? INT64_MAX : (int64_t)ms;
     timeout_ms += timeout_ms < ms && timeout_ms < INT64_MAX; /* Redis rounds up. */
-    if (!check_timeout(unit, timeout_ms))
-        return false;
     *out_ms = timeout_ms;
     return true;
+}
+
+bool argument_timeout(Unit *unit, Slice text, int64_t *out_ms) {
+    return timeout_parse(text, out_ms) ? check_timeout(unit, *out_ms)
+                                       : refuse(unit, "ERR timeout is not a float or out of range");
 }
 
 static bool parse_time(Unit *unit, const char *command, Slice text, TimeForm form, int64_t lowest,

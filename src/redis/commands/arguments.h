@@ -53,6 +53,8 @@ Slice long_double_print(Unit *unit, Buf *text, long double number);
 
 /* A blocking command gives it in seconds. 0 means for ever. */
 bool argument_timeout(Unit *unit, Slice text, int64_t *out_ms);
+/* The result may be negative, or too large. */
+bool timeout_parse(Slice text, int64_t *out_ms);
 bool check_timeout(Unit *unit, int64_t timeout_ms);
 
 /* It says how an argument gives a time. */

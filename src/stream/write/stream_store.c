@@ -106,8 +106,8 @@ bool stream_store(Stream *stream, const StoreMsg *msg, StoredMsg *out_msg) {
         heap_msg_get(heap, out_msg);
     }
     stream_link(stream, id, seq, slot);
-    if (parts->object_states && stream->config->max_msgs_per_subject != 1)
-        object_states_on_superseded(stream, msg->subject);
+    if (parts->object_states)
+        object_states_on_stored(stream, msg->subject);
     if (stream->config->allow_msg_counter)
         counters_on_stored(stream, msg->subject, seq, msg->headers, msg->payload);
     if (stream->config->allow_msg_schedules)

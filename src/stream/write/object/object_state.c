@@ -31,10 +31,10 @@ void object_states_on_removed(Stream *stream, const MsgSlot *slot) {
             state->ops->removed(state, slot);
 }
 
-void object_states_on_superseded(Stream *stream, Slice subject) {
+void object_states_on_stored(Stream *stream, Slice subject) {
     for (ObjectState *state = stream->parts->object_states; state; state = state->next)
-        if (state->ops->superseded)
-            state->ops->superseded(state, subject);
+        if (state->ops->stored)
+            state->ops->stored(state, subject);
 }
 
 void object_states_stop(Stream *stream) {

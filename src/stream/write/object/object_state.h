@@ -19,8 +19,8 @@ typedef struct ObjectStateOps {
     void (*done)(ObjectState *state);
     /* A message is about to be removed. It is not called when all go at once. */
     void (*removed)(ObjectState *state, const MsgSlot *slot);
-    /* A message is stored, and an earlier one of its subject may stay. */
-    void (*superseded)(ObjectState *state, Slice subject);
+    /* A message is being stored. */
+    void (*stored)(ObjectState *state, Slice subject);
 } ObjectStateOps;
 
 struct ObjectState {
@@ -35,6 +35,6 @@ void *object_state_find(const Stream *stream, const ObjectStateOps *ops);
 
 /* For the life of the stream. */
 void object_states_on_removed(Stream *stream, const MsgSlot *slot);
-void object_states_on_superseded(Stream *stream, Slice subject);
+void object_states_on_stored(Stream *stream, Slice subject);
 void object_states_stop(Stream *stream);
 void object_states_free(Stream *stream);
