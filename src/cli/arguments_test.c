@@ -58,6 +58,7 @@ static const struct {
     {"init --hosts a --out dir",
      "days= name= store-dir= bind-host port= cluster-port= monitor-port= s3-port= backup-to= "
      "backup-endpoint= backup-region= backup-ca= backup-every= backup-keep= help h>help"},
+    {"init --update --out dir", "days= redis-port="},
     {"init --add-host a --out dir", "days="},
     {"init --renew --out dir", "days="},
     {"backup --cluster", LOGIN "server= region= json"},

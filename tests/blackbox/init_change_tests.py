@@ -450,3 +450,45 @@ def a_second_region_gets_new_secrets_and_hosts_and_takes_over(context):
                 hosts.until_said(f"{in_west} kv get {name} k --raw", value)
             hosts.until_said(f"{as_shop} kv put new k last", "^last")
             hosts.until_said(f"{in_west} stream get KV_new -S '$KV.new.k'", "HW-Author: shop")
+
+
+def redis_addresses(folder):
+    """One for each host, or None if it has no redis block."""
+    texts = [folder.files()[f"out/{host}/holdwater.conf"] for host in settings(folder)["hosts"]]
+    found = [re.search(r'\nredis \{\n  listen: "(.*)"\n  tls: \$CERTIFICATES\n', text) for text in texts]
+    return [match and match[1] for match in found]
+
+
+@test()
+def all_hosts_get_the_redis_port_unless_the_client_port_is_moved(context):
+    with Folder(context) as folder:
+        assert "Open port 6379" in folder.init("--hosts=a,b,c")
+        folder.init("--add-host=d")
+        folder.init("--replace-host=a", "--with=e")
+        folder.init("--add-region=west", "--hosts=f,g,h")
+        assert redis_addresses(folder) == ["0.0.0.0:6379"] * 7
+        assert_valid(folder)
+        for port, text in ("7222", "two listeners"), ("-1", "1024 to 65535"), ("x", "needs a number"):
+            assert text in folder.init("--update", f"--redis-port={port}", code=2)
+        assert "The Redis port is off" in folder.init("--update", "--redis-port=0")
+        assert redis_addresses(folder) == [None] * 7
+    for flags, wanted in (["--port=5222"], None), (["--port=5222", "--redis-port=7379"], "0.0.0.0:7379"):
+        with Folder(context) as folder:
+            folder.init("--hosts=a", *flags)
+            assert redis_addresses(folder) == [wanted]
+
+
+@test()
+def a_folder_of_release_0_5_gets_the_redis_port_only_when_asked(context):
+    with Folder(context) as folder:
+        folder.init("--hosts=a,b,c")  # for its certificates
+        for name, text in json.loads(Path(__file__).with_name("init_0.5.0.json").read_text()).items():
+            (folder.path / "out" / name).write_text(text)
+        folder.init("--update")
+        folder.init("--add-host=d")
+        assert redis_addresses(folder) == [None] * 4
+        said = folder.init("--update", "--redis-port=6379")
+        assert "First upgrade all servers" in said and "restarts the servers" in said and "edited" not in said
+        folder.init("--update")
+        assert redis_addresses(folder) == ["0.0.0.0:6379"] * 4
+        assert_valid(folder)

@@ -101,6 +101,11 @@ static InitAction action_of(const Arguments *given) {
     return INIT_CREATE;
 }
 
+/* Whoever moves the client port may share the hosts with another cluster. */
+static int64_t usual_redis_port(const Arguments *given) {
+    return flag_is_given(given, "port") ? 0 : 6379;
+}
+
 Status init_arguments_read(const Arguments *given, Buf *error, InitArguments *out) {
     const InitAction action = action_of(given);
     InitArguments read = {
@@ -115,6 +120,7 @@ Status init_arguments_read(const Arguments *given, Buf *error, InitArguments *ou
         .secrets = flag_slice(given, "rotate"),
         .backup_ca_file = flag_slice(given, "backup-ca"),
         .store_key_file = flag_slice(given, "store-key"),
+        .has_redis_port = flag_is_given(given, "redis-port"),
         .settings = {.name = text_or(given, "name", "holdwater"),
                      .store_dir = text_or(given, "store-dir", INIT_STORE_DIR),
                      .server_names = flag_slice(given, "server-names"),
@@ -124,6 +130,7 @@ Status init_arguments_read(const Arguments *given, Buf *error, InitArguments *ou
                      .cluster_port = number_or(given, "cluster-port", 6222, error),
                      .monitor_port = number_or(given, "monitor-port", 8222, error),
                      .s3_port = number_or(given, "s3-port", 9000, error),
+                     .redis_port = number_or(given, "redis-port", usual_redis_port(given), error),
                      .gateway_port = number_or(given, "gateway-port", 0, error),
                      .days = number_or(given, "days", 730, error),
                      .backup_to = text_or(given, "backup-to", INIT_BACKUP_DIR),

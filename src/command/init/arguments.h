@@ -20,6 +20,7 @@ typedef struct InitArguments {
     InitAction action;
     Slice out, hosts, old_host, region, secrets, backup_ca_file, store_key_file;
     InitSettings settings; /* those of a new cluster, without hosts and generated secrets */
+    bool has_redis_port;   /* The flag is given, so --update changes that port. */
 } InitArguments;
 
 /* The result borrows from the command line and the environment. */

@@ -75,14 +75,14 @@ receive() {
 unpack() { tar -x -f "$work/new.tar" -C $etc; }
 
 # A reload cannot open the ports of these blocks.
-links() { sed -nE 's/^(cluster|gateway)[ :={].*/\1/p' | sort; }
+links() { sed -nE 's/^(cluster|gateway|redis)[ :={].*/\1/p' | sort; }
 
 copy_and_reload() {
     receive "$@"
     cp -a $etc "$work/old"
     before=$(links <$etc/holdwater.conf)
     if [ "$before" != "$(tar -x -O -f "$work/new.tar" ./holdwater.conf | links)" ]; then
-        echo "${before:-alone}" >$marker
+        case $before in *cluster* | *gateway*) echo linked ;; *) echo alone ;; esac >$marker
     fi
     if ! { unpack && systemctl reload holdwater; }; then
         cp -a "$work/old/." $etc

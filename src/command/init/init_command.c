@@ -142,6 +142,8 @@ static Status put_changes(Init *init) {
 }
 
 static Status update(Init *init) {
+    if (init->arguments.has_redis_port)
+        init->settings.redis_port = init->arguments.settings.redis_port;
     if (put_changes(init) != OK)
         return ERR_IO;
     next_steps_write_updated(&init->report, &init->settings, init->folder.path, &init->before);

@@ -63,6 +63,19 @@ static void write_update(Buf *out, const InitSettings *settings, Slice dir) {
 
 /* ---- the reports ---- */
 
+static void write_redis_port(Buf *out, const InitSettings *settings) {
+    if (settings->redis_port == 0)
+        return buf_append_lit(
+            out, "The Redis port is off. To open it, use --update with --redis-port N.\n");
+    buf_printf(out,
+               "Open port %lld to Redis clients. It has TLS, and `holdwater key create NAME "
+               "--redis BUCKET`\n"
+               "prints a REDIS_URL. If a Redis server on a host has that port, FIRST choose "
+               "another with\n"
+               "--update and --redis-port N, or Holdwater cannot start there.\n",
+               (long long)settings->redis_port);
+}
+
 void next_steps_write_created(Buf *out, const InitSettings *settings, Slice dir) {
     buf_printf(
         out,
@@ -79,6 +92,8 @@ void next_steps_write_created(Buf *out, const InitSettings *settings, Slice dir)
     else if (settings->server_names.len)
         buf_append_lit(out, "To get the lost cluster's data, FIRST run the script below with "
                             "--restore.\n\n");
+    write_redis_port(out, settings);
+    buf_append_char(out, '\n');
     write_start(out, settings, dir, &(InitSettings){0}, false);
     buf_append_lit(out, "Point holdwater, nats and aws at the cluster, and check it:\n\n    . ");
     template_write_word(out, dir);
@@ -210,7 +225,20 @@ void next_steps_write_backup_folder(Buf *out, const InitSettings *settings,
 void next_steps_write_updated(Buf *out, const InitSettings *settings, Slice dir,
                               const InitSettings *before) {
     buf_append_lit(out, "Each host's folder has a copy of operator/" INIT_COMMON ".\n");
-    write_update(out, settings, dir);
+    if (settings->redis_port && !before->redis_port)
+        buf_append_lit(out, "First upgrade all servers to this release: the files now have a redis "
+                            "block.\n");
+    if (settings->redis_port != before->redis_port)
+        write_redis_port(out, settings);
+    if (!settings->redis_port == !before->redis_port) {
+        write_update(out, settings, dir);
+    } else if (init_is_local(settings)) {
+        buf_append_lit(out, "Restart the running servers one by one.\n");
+    } else {
+        buf_append_lit(out,
+                       "This copies the changed files, and restarts the servers one by one:\n");
+        write_deploy(out, dir);
+    }
     buf_printf(out, "If a change needs a restart, `holdwater status` says so.%s\n",
                init_is_local(settings) ? "" : " Then add --restart.");
     if (has_new_backup_target(settings, before))

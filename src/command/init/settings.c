@@ -14,6 +14,8 @@ enum {
     LABEL_BYTES_MAX = 63,
     DAYS_MAX = 3650,
     REGION_HOSTS_MIN = 3,
+    LISTENERS_MIN = 4,
+    LISTENERS_MAX = 6,
 };
 
 #define ROW(member, kind) JSON_ROW(InitSettings, member, #member, JSON_##kind, )
@@ -34,6 +36,7 @@ static const JsonField rows[] = {
     ROW(cluster_port, INT),
     ROW(monitor_port, INT),
     ROW(s3_port, INT),
+    OPTIONAL_ROW(redis_port, INT),
     OPTIONAL_ROW(gateway_port, INT),
     ROW(backup_to, STRING),
     ROW(backup_endpoint, STRING),
@@ -308,9 +311,14 @@ static Status check_other_names(Slice list, Arena *arena, Buf *error) {
 }
 
 static Status check_ports(const InitSettings *settings, Buf *error) {
-    const int64_t ports[] = {settings->client_port, settings->cluster_port, settings->monitor_port,
-                             settings->s3_port, settings->gateway_port};
-    const size_t count = sizeof ports / sizeof ports[0] - (settings->host_region_count == 0);
+    int64_t ports[LISTENERS_MAX] = {settings->client_port, settings->cluster_port,
+                                    settings->monitor_port, settings->s3_port};
+    size_t count = LISTENERS_MIN;
+
+    if (settings->redis_port)
+        ports[count++] = settings->redis_port;
+    if (settings->host_region_count)
+        ports[count++] = settings->gateway_port;
     for (size_t i = 0; i < count; i++) {
         if (ports[i] < IPPORT_RESERVED || ports[i] > UINT16_MAX)
             return init_fail(error, "the service can listen on ports 1024 to 65535, not on %lld",

@@ -31,6 +31,7 @@ typedef struct InitSettings {
     Slice server_names; /* "a,b,c", for the first hosts; the others go by their own names */
     bool binds_host, began_alone;
     int64_t client_port, cluster_port, monitor_port, s3_port, gateway_port, days;
+    int64_t redis_port; /* 0: the hosts have none */
     Slice backup_to, backup_endpoint, backup_region, backup_every, backup_keep;
     Slice backup_access_key, backup_secret_key, backup_ca; /* the last one is PEM text */
     Slice app_password, app_hash, system_password, system_hash;

@@ -74,6 +74,13 @@ static Slice listen_host(const InitSettings *settings, Slice host) {
     return slice_find(host, ':') < host.len ? LIT("::") : LIT("0.0.0.0");
 }
 
+/* The clients of Sentinel are told the host of client_advertise, which the certificate has. */
+static void write_redis(Buf *out, const InitSettings *settings, Slice host) {
+    buf_append_lit(out, "\nredis {\n");
+    write_address(out, "  listen", listen_host(settings, host), settings->redis_port);
+    buf_append_lit(out, "  tls: $CERTIFICATES\n}\n");
+}
+
 static void write_jetstream(Buf *out, const InitSettings *settings, size_t host_at) {
     buf_printf(out, "\njetstream {\n  store_dir: \"%.*s", SLICE_ARG(settings->store_dir));
     if (init_is_local(settings) && (host_at > 0 || !settings->began_alone))
@@ -211,6 +218,8 @@ void template_write_config(Buf *out, const InitSettings *settings, size_t host_a
                "  tls: $CERTIFICATES\n"
                "  keys: [{ id: " INIT_S3_KEY_ID ", secret: \"%.*s\", user: app }]\n}\n",
                SLICE_ARG(settings->s3_secret));
+    if (settings->redis_port)
+        write_redis(out, settings, host);
     write_jetstream(out, settings, host_at);
     if (settings->common_backup_to.len == 0)
         template_write_backup(out, settings);

@@ -55,10 +55,10 @@ class InitMember(Member):
 class InitCluster(Cluster):
     """n1 to n3 in the region east, with their files in FOLDER/cluster."""
 
-    def __init__(self, binary, folder, west=()):
+    def __init__(self, binary, folder, west=(), redis_port=None):
         super().__init__(binary, 0)
         self.folder, self.out, self.hosts = folder, Path(folder, "cluster"), {}
-        flags = port_flags()
+        flags = port_flags() + (["--redis-port", str(redis_port)] if redis_port else [])
         self.ports = dict(zip(flags[::2], flags[1::2], strict=True))
         flags += ["--name", "east", "--store-dir", f"{folder}/stores", "--backup-to", f"{folder}/backup"]
         self.init(("n1", "n2", "n3"), *flags, "--backup-every", "7d", "--hosts")

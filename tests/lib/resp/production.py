@@ -20,14 +20,12 @@ LEVEL = 13
 class RedisCluster(InitCluster):
     """Each member listens on member.host and redis_port. redis: more of that block."""
 
-    def __init__(self, binary, folder, redis=""):
-        super().__init__(binary, folder)
-        self.redis_port, self.ca = free_port(), str(self.out / "operator/ca.pem")
-        self.user = self.password = None
-        # The hosts share a machine, so their addresses cannot be in common.conf.
+    def __init__(self, binary, folder, redis="", west=()):
+        self.redis_port = free_port()
+        super().__init__(binary, folder, west, self.redis_port)
+        self.ca, self.user, self.password = str(self.out / "operator/ca.pem"), None, None
         for member in self:
-            block = f'redis {{\n listen: "{member.host}:{self.redis_port}"\n tls: $CERTIFICATES\n {redis}\n}}'
-            member.edit("\ns3 {", f"\nmemory_limit: 256MB\n{block}\ns3 {{")
+            member.edit("\nredis {\n", f"\nmemory_limit: 256MB\nredis {{\n  {redis}\n")
 
     def until_ready(self):
         self.until_healthy()
@@ -60,8 +58,8 @@ class RedisCluster(InitCluster):
 
 
 @contextlib.contextmanager
-def production(binary, redis=""):
-    with tempfile.TemporaryDirectory(prefix="hw-redis-") as folder, RedisCluster(binary, folder, redis) as cluster:
+def production(binary, redis="", west=()):
+    with tempfile.TemporaryDirectory(prefix="hw-redis-") as folder, RedisCluster(binary, folder, redis, west) as cluster:
         cluster.until_ready()
         cluster.user, cluster.password = cluster.create_key("shop", CACHE, JOBS)
         yield cluster
