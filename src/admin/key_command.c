@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "admin/admin_connect.h"
+#include "admin/key_redis_url.h"
 #include "io/process.h"
 #include "proto/base64.h"
 #include "proto/grants/bucket_grants.h"
@@ -177,6 +178,7 @@ static json_t *call_for_secret(KeyCommand *command, const char *verb, json_t *fi
         side_fail(&command->admin.side, "the secret cannot be decrypted: revoke the key");
         return NULL;
     }
+    key_add_redis_url(&command->admin.side, key);
     return json_incref(key);
 }
 
@@ -230,6 +232,8 @@ static void print_secret(const json_t *key) {
     printf("AWS_ACCESS_KEY_ID=%s\nAWS_SECRET_ACCESS_KEY=%s\n", id, secret);
     if (is_login(key))
         printf("NATS_USER=%s\nNATS_PASSWORD=%s\n", id, secret);
+    if (json_object_get(key, "redis_url"))
+        printf("REDIS_URL=%s\n", text_of(key, "redis_url"));
 }
 
 static void print_created(json_t *key) {

@@ -30,6 +30,7 @@ admin_sources = files(
   'cluster_backup.c',
   'failover_command.c',
   'key_command.c',
+  'key_redis_url.c',
   'main.c',
   'move/copy_mirror.c',
   'move/copy_snapshot.c',

@@ -264,9 +264,6 @@ void server_configure_redis(Server *server, const Reloaded *reloaded);
 void server_close_redis_listener(Server *server);
 /* This tells the Redis port its settings, and the addresses of the cluster's other Redis ports. */
 void server_tell_redis(Server *server);
-/* The address of this server's Redis port for clients, in arena. Its host is empty if any address
- * of the machine will do. */
-RedisAddress server_redis_address(const Server *server, Arena *arena);
 
 /* These three do for S3 what those above do for MQTT. */
 MUST_CHECK Status server_open_s3(Server *server);

@@ -1,4 +1,6 @@
 /* The Redis port. */
+#include "server/server_redis.h"
+
 #include "base/log.h"
 #include "base/slice_list.h"
 #include "config/advertise.h"
@@ -21,18 +23,16 @@ static Advertised parse_address(Slice text, uint16_t port) {
     return address;
 }
 
-RedisAddress server_redis_address(const Server *server, Arena *arena) {
-    const RedisOptions *options = &server->options->redis;
-    const uint16_t port = server->facts.redis_port;
+RedisAddress server_redis_address(const Options *all, uint16_t port, Arena *arena) {
+    const RedisOptions *options = &all->redis;
 
     if (port == 0)
         return (RedisAddress){0};
     const Advertised own = parse_address(options->advertise, port);
     if (own.host.len)
         return (RedisAddress){arena_copy(arena, own.host), own.port};
-    Slice host = is_wildcard(options->host)
-                     ? parse_address(server->options->client_advertise, port).host
-                     : options->host;
+    Slice host = is_wildcard(options->host) ? parse_address(all->client_advertise, port).host
+                                            : options->host;
     const TlsContext *tls = options->tls.context;
     if (tls && !(host.len && tls_context_has_host(tls, host))) {
         const Slice certified = tls_context_first_host(tls, arena);
@@ -53,11 +53,12 @@ static void add_peer(void *cookie, Slice url) {
 static RedisSettings make_settings(void *cookie) {
     const Server *server = cookie;
     Arena *arena = arena_new_small();
-    RedisSettings settings = {.arena = arena,
-                              .service = arena_copy(arena, server->options->redis.name),
-                              .own = server_redis_address(server, arena),
-                              .has_scripts = !server->options->redis.refuses_scripts,
-                              .is_stopping = server->redis_listener == NULL};
+    RedisSettings settings = {
+        .arena = arena,
+        .service = arena_copy(arena, server->options->redis.name),
+        .own = server_redis_address(server->options, server->facts.redis_port, arena),
+        .has_scripts = !server->options->redis.refuses_scripts,
+        .is_stopping = server->redis_listener == NULL};
 
     for (size_t i = 0; i < server->options->bucket_count; i++)
         if (server->options->buckets[i].is_kv)

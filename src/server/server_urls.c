@@ -5,6 +5,7 @@
 #include "io/addresses.h"
 #include "proto/url.h"
 #include "server/server_private.h"
+#include "server/server_redis.h"
 #include "tls/tls_verify.h"
 
 typedef struct UrlList {
@@ -53,7 +54,8 @@ static void add_listener(UrlList *list, Slice host, uint16_t port, Slice adverti
 
 /* Sentinel's clients count each address as a server, so there is only one. */
 static void add_redis(const Server *server, UrlList *list) {
-    const RedisAddress own = server_redis_address(server, list->arena);
+    const RedisAddress own =
+        server_redis_address(server->options, server->facts.redis_port, list->arena);
     const size_t before = list->urls.len;
 
     add_listener(list, own.host.len ? own.host : LIT("0.0.0.0"), own.port, (Slice){0});

@@ -291,7 +291,7 @@ def the_dashboard_asks_for_metrics_that_exist(context):
         wire.api("STREAM.CREATE.S", {"name": "S", "subjects": ["s.>"]}), wire.api("CONSUMER.CREATE.S.C", {"stream_name": "S", "config": {"durable_name": "C"}})
         page = urllib.request.urlopen(server.monitor + "/metrics", timeout=HANG_S).read().decode()
     told = set(re.findall(r"^(\w+)\{", page, re.M))
-    asked = {name for name in asked if not name.startswith(("holdwater_cluster_", "holdwater_s3_"))}  # tests/cluster and tests/s3 have these
+    asked = {name for name in asked if not name.startswith(("holdwater_cluster_", "holdwater_s3_", "holdwater_redis_"))}  # Their own suites have these.
     assert len(asked) > 20 and not asked - told, asked - told
     # The ID changes at each start, so servers are chosen and shown by name.
     named = set(re.findall(r"^(\w+)\{.*server_name=", page, re.M))

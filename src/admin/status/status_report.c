@@ -216,12 +216,21 @@ static void ask_servers(Side *side, const json_t *view, json_t *servers) {
     Request health = request_open(side, to, "HEALTHZ",
                                   json_pack("{sbsb}", "js-server-only", true, "details", true));
     Request backup = request_open(side, to, "BACKUPZ", json_object());
+    Request varz = request_open(side, to, "VARZ", json_object());
 
     /* /clusterz has an older copy, and none for servers without backups or of release 0.2. */
     for (size_t i = 0; i < json_array_size(servers); i++)
         json_object_del(json_array_get(servers, i), "backup");
     collect(&health, viewer, servers, "health");
     collect(&backup, viewer, servers, "backup");
+    collect(&varz, viewer, servers, "varz");
+    for (size_t i = 0; i < json_array_size(servers); i++) {
+        json_t *server = json_array_get(servers, i);
+        json_t *redis = json_object_get(json_object_get(server, "varz"), "redis");
+        if (redis)
+            json_object_set(server, "redis", redis);
+        json_object_del(server, "varz");
+    }
     logins.deadline_ms = 0; /* these answers came first, and release 0.3 sends none */
     collect(&logins, viewer, servers, "logins");
 }

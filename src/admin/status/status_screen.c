@@ -171,6 +171,27 @@ static void write_servers(Buf *out, const json_t *report) {
         line(out, "and %zu more; see --json", json_array_size(servers) - shown);
 }
 
+/* It writes nothing if no server has that port. */
+static void write_redis(Buf *out, const json_t *servers, Buf *scratch) {
+    json_auto_t *names = json_array();
+    long long connections = 0, commands = 0, refused = 0;
+
+    for (size_t i = 0; i < json_array_size(servers); i++) {
+        const json_t *server = json_array_get(servers, i);
+        const json_t *redis = json_object_get(server, "redis");
+        if (redis)
+            json_array_append(names, json_object_get(server, "name"));
+        connections += number_of(redis, "connections");
+        commands += number_of(redis, "commands");
+        refused += number_of(redis, "refused_commands");
+    }
+    if (json_array_size(names))
+        line(out, "Redis port of %s: %lld connection%s, %lld command%s, %lld refused%s",
+             names_of(scratch, names, json_array_size(names)), connections,
+             plural((size_t)connections), commands, plural((size_t)commands), refused,
+             refused ? " (/metrics names them)" : "");
+}
+
 /* ---- findings ---- */
 
 static bool has_word(const char *text, const char *word) {
@@ -349,6 +370,7 @@ void status_screen_write(Buf *out, const json_t *report, const char *operator_di
              text_of(report, "asked"));
     buf_append_char(out, '\n');
     write_servers(out, report);
+    write_redis(out, json_object_get(report, "servers"), &scratch);
     buf_append_char(out, '\n');
     write_findings(out, json_object_get(report, "findings"), &scratch);
     write_moves(out, report, &scratch);

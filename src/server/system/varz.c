@@ -13,6 +13,7 @@
 #include "monitor/gather.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
+#include "server/server_redis.h"
 #include "server/system/server_stats.h"
 #include "server/system/varz_settings.h"
 
@@ -22,6 +23,7 @@ typedef struct Varz {
     const VarzFacts *facts;
     ServerStats sum;
     S3Stats s3;
+    RedisStats redis;
     MetaView meta;
     bool *is_active; /* [account_count]; statsz only */
     size_t account_count;
@@ -35,6 +37,8 @@ static void visit(Gather *gather, Worker *here) {
     server_stats_add(&varz->sum, here);
     if (varz->facts->s3)
         s3_port_add_stats(varz->facts->s3, here, &varz->s3);
+    if (varz->facts->redis)
+        redis_port_add_stats(varz->facts->redis, here, &varz->redis);
     if (here->jetstream && here->jetstream->catalog)
         meta_view_take(here->jetstream->catalog, &varz->meta);
 }
@@ -122,6 +126,31 @@ static void write_s3(Buf *out, Varz *varz) {
     s3_stats_done(&varz->s3);
 }
 
+static void write_redis(Buf *out, Varz *varz) {
+    const VarzFacts *facts = varz->facts;
+    const RedisOptions *options = &facts->options->redis;
+    if (facts->redis == NULL)
+        return;
+    const RedisAddress own =
+        server_redis_address(facts->options, facts->redis_port, varz->gather.main->turn);
+    uint64_t refused = varz->redis.unknown_commands;
+    for (size_t id = 0; id < REDIS_COMMAND_COUNT; id++)
+        refused += varz->redis.refusals[id];
+    buf_append_lit(out, ",\"redis\":{");
+    json_add_text(out, "host", options->host);
+    json_add_u64(out, "port", facts->redis_port);
+    json_add_text_unless_empty(out, "advertised_host", own.host);
+    json_add_u64(out, "advertised_port", own.port);
+    json_add_true_if(out, "tls_required", options->tls.is_set);
+    json_add_true_if(out, "tls_verify", options->tls.verify);
+    varz_write_certificate(out, &options->tls);
+    json_add_u64(out, "connections", varz->redis.connections);
+    json_add_u64(out, "commands", varz->redis.commands);
+    json_add_u64(out, "refused_commands", refused);
+    json_add_u64(out, "lost_calls", varz->redis.lost_calls);
+    buf_append_char(out, '}');
+}
+
 static size_t remote_count(const Worker *main) {
     return main->cluster ? cluster_member_count(main->cluster) : 0;
 }
@@ -194,6 +223,7 @@ static void finish(Gather *gather) {
     server_stats_add(&varz->sum, gather->main);
     varz_write_settings(out, facts, gather->main->cluster);
     write_s3(out, varz);
+    write_redis(out, varz);
     write_jetstream(out, varz, true);
     write_process(out, facts, clock_wall_ns());
     write_traffic(out, varz, gather->main);

@@ -1,0 +1,9 @@
+/* What the pages of the monitoring port need of server_redis.c. */
+#pragma once
+
+#include "config/options.h"
+#include "front/redis/redis_port.h"
+
+/* Clients reach the Redis port here, which is bound to port. The host lies in arena, and is empty
+ * if the options name none. */
+RedisAddress server_redis_address(const Options *all, uint16_t port, Arena *arena);
