@@ -215,7 +215,7 @@ def an_export_that_broke_off_is_not_taken_for_whole(context):
 def entries_of_an_unknown_kind_are_reported(context):
     with serving(context, old={"subjects": ["$KV.old.>", "pages.>"]}, new={}) as (server, wire):
         put(wire, "old.plain", b"1")
-        put(wire, "old.queue", b"[]", {"HW-Type": "list"})
+        put(wire, "old.queue", b"[]", {"HW-Type": "graph"})
         put(wire, "old.merged", b"2", {"KV-Operation": "MERGE"})
         wire.request("pages.1", b"3")
         wire.send(b"PUB $KV.old.n\xe4me 1\r\n4\r\n")
@@ -223,11 +223,11 @@ def entries_of_an_unknown_kind_are_reported(context):
 
         done = bucket(server, "export", "old", code=1)
         assert set(keys_of(done.stdout)) == {"plain"}
-        for text in "queue: this version does not know its kind, list", "MERGE", "pages.1", "not UTF-8", "left out: 4":
+        for text in "queue: this version does not know its kind, graph", "MERGE", "pages.1", "not UTF-8", "left out: 4":
             assert text in done.stderr, done.stderr
         assert "had left out: 4" in bucket(server, "import", "new", stdin=done.stdout.encode(), code=1).stdout
         assert "does not know: 3 (" in bucket(server, "list", "old").stdout
-        assert "of the unknown kind list" in bucket(server, "history", "old", "queue").stdout
+        assert "of the unknown kind graph" in bucket(server, "history", "old", "queue").stdout
 
 
 @test()
@@ -243,7 +243,7 @@ def the_list_of_buckets_tells_keys_from_old_values_and_markers(context):
         nothing = {"count": 0, "bytes": 0}
         assert b == {"name": "b", "kind": "key-value", "bytes": sizes[4], "max_bytes": 2**20, "other_bytes": 0, "unknown": nothing,
                      "current": {"count": 1, "bytes": sizes[3] - sizes[2]}, "old_versions": {"count": 2, "bytes": sizes[2]},
-                     "open_uploads": nothing, "markers": {"count": 1, "bytes": sizes[4] - sizes[3]}}
+                     "open_uploads": nothing, "pages": nothing, "markers": {"count": 1, "bytes": sizes[4] - sizes[3]}}
         assert a["current"] == {"count": 1, "bytes": state(wire, "a")["bytes"]}
         assert [re.split("  +", line) for line in bucket(server, "list", "b").stdout.splitlines()] == [
             ["BUCKET", "KIND", "SIZE", "LIMIT", "CURRENT", "OLD VERSIONS", "OPEN UPLOADS", "MARKERS", "OTHER"],

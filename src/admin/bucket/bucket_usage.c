@@ -54,6 +54,8 @@ static bool count_key(void *cookie, const KeyEntry *entry) {
 
     if (entry->is_marker)
         return add_message(census, SHARE_MARKERS, entry);
+    if (key_subject_is_page(entry->subject) && !entry->is_damaged)
+        return add_message(census, SHARE_PAGES, entry);
     const bool is_known = slice_starts_with(entry->subject, buf_slice(&census->start)) &&
                           !entry->is_damaged && !key_unknown_kind(entry->headers).len;
     return add_message(census, is_known ? SHARE_CURRENT : SHARE_UNKNOWN, entry);

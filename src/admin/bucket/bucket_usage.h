@@ -10,6 +10,7 @@ typedef enum Share {
     SHARE_UPLOADS,
     SHARE_MARKERS,
     SHARE_UNKNOWN, /* entries that are damaged, or of a kind that this version does not know */
+    SHARE_PAGES,   /* of large Redis collections */
     SHARES,
 } Share;
 

@@ -44,7 +44,7 @@ static bool write_lines(Export *export) {
 
 /* Appends why a line cannot hold the entry, or nothing. */
 static void write_obstacle(Buf *out, const KeyEntry *entry, bool is_key, Slice own_headers) {
-    const Slice kind = key_unknown_kind(entry->headers);
+    const Slice kind = key_unknown_kind(entry->headers), tree = key_tree_type(entry->headers);
 
     if (!is_key)
         buf_append_lit(out, "it is in the bucket's stream, but is no key");
@@ -54,6 +54,9 @@ static void write_obstacle(Buf *out, const KeyEntry *entry, bool is_key, Slice o
         buf_append_lit(out, "its name is not UTF-8");
     else if (kind.len)
         buf_printf(out, "this version does not know its kind, %.*s", SLICE_ARG(kind));
+    else if (tree.len)
+        buf_printf(out, "it is a large %.*s, which no line can hold. Backups keep it",
+                   SLICE_ARG(tree));
     else if (!key_line_takes_headers(own_headers))
         buf_append_lit(out, "one of its headers is not plain text");
 }
@@ -65,6 +68,8 @@ static bool export_entry(void *cookie, const KeyEntry *entry) {
     KeyLine line = {LINE_KEY, slice_from_at(entry->subject, is_key ? start.len : 0), entry->value};
     const bool is_exact = key_has_exact_expiry(entry->headers, entry->expires_ns);
 
+    if (key_subject_is_page(entry->subject)) /* Its key is named. */
+        return true;
     buf_clear(&export->headers);
     key_write_own_headers(&export->headers, entry->headers, is_exact);
     line.headers = buf_slice(&export->headers);

@@ -56,9 +56,10 @@ static void write_as_json(History *history, const Revision *revision, Slice own_
         out, is_author_verified(history, revision) ? "author" : "unverified_author",
         key_header(headers, LIT("HW-Author")));
     json_add_text_unless_empty(out, "unknown_kind", key_unknown_kind(headers));
+    json_add_text_unless_empty(out, "large_collection", key_tree_type(headers));
     json_add_true_if(out, "lease", key_is_lease(headers, &(int64_t){0}));
     key_line_add_headers(out, own_headers);
-    if (strcmp(operation, "put") == 0)
+    if (strcmp(operation, "put") == 0 && !key_tree_type(headers).len)
         key_line_add_value(out, buf_slice(&revision->value));
     buf_append_char(out, '}');
 }
@@ -99,7 +100,9 @@ static void write_as_text(History *history, const Revision *revision, Slice own_
         buf_append_lit(out, ", of the unknown kind ");
         printable_write(out, kind);
     }
-    if (strcmp(operation, "put") == 0)
+    if (key_tree_type(headers).len)
+        buf_append_lit(out, ", a large collection, whose elements are not shown\n");
+    else if (strcmp(operation, "put") == 0)
         write_value(out, buf_slice(&revision->value));
     else
         buf_append_char(out, '\n');

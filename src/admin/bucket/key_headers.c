@@ -3,6 +3,7 @@
 #include "io/clock.h"
 #include "proto/bucket.h"
 #include "proto/headers.h"
+#include "proto/redis/collection_json.h"
 
 /* A TTL is rounded up to a second, and begins when its message is stored. */
 enum { ROUNDING_MS_MAX = 2000 };
@@ -21,10 +22,24 @@ Slice key_unknown_kind(Slice headers) {
         return LIT("");
     if (operation.len && !slice_equal(operation, LIT("PUT")))
         return operation;
-    return key_header(headers, LIT("HW-Type"));
+    const Slice name = key_header(headers, TYPE_HEADER);
+    for (CollectionType type = 0; type < COLLECTION_TYPES; type++)
+        if (slice_equal(name, COLLECTION_TYPE_NAMES[type]))
+            return LIT("");
+    return name;
+}
+
+Slice key_tree_type(Slice headers) {
+    return key_header(headers, LIT("HW-Tree")).len ? key_header(headers, TYPE_HEADER) : LIT("");
+}
+
+bool key_subject_is_page(Slice subject) {
+    return slice_equal(subject, LIT("$HW.C")) || slice_starts_with(subject, LIT("$HW.C."));
 }
 
 bool key_header_is_own(Slice name) {
+    if (slice_equal(name, TYPE_HEADER))
+        return true;
     return !slice_starts_with(name, LIT("Nats-")) && !slice_starts_with(name, LIT("HW-")) &&
            !slice_equal(name, LIT(KV_OPERATION));
 }

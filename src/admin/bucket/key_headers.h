@@ -4,13 +4,18 @@
 #include "base/buf.h"
 #include "proto/redis/redis_key.h"
 
+#define TYPE_HEADER LIT("HW-Type")
+
 /* The result is 0 without a valid HW-Expires. */
 int64_t key_expires_ms(Slice headers);
 /* Empty: the message has no such header. */
 Slice key_header(Slice headers, Slice name);
-/* The kind of an entry that is neither a plain value nor a marker, such as a collection, whose
- * elements need not be in its message. Empty: it is one of those two. */
+/* The kind of an entry that is no plain value, Redis collection or marker. Empty: it is one. */
 Slice key_unknown_kind(Slice headers);
+/* The type of a large collection, whose elements are not in its message. Empty: it is none. */
+Slice key_tree_type(Slice headers);
+/* The subject belongs to a large collection, and is no key. */
+bool key_subject_is_page(Slice subject);
 /* False: the header was a condition or an order for one write, or the server has set it. */
 bool key_header_is_own(Slice name);
 /* This tells whether HW-Expires is the exact time of an entry that ends at expires_ns, which is 0

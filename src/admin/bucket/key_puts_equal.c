@@ -58,7 +58,7 @@ static bool is_equal(Comparison *comparison, const Put *put, const KeyEntry *ent
     return !entry->is_damaged && slice_equal(put->value, entry->value) &&
            is_expiry_equal(put->expires_ns, entry->expires_ns) &&
            are_headers_equal(put->headers, buf_slice(&comparison->headers)) &&
-           !key_unknown_kind(entry->headers).len &&
+           !key_unknown_kind(entry->headers).len && !key_tree_type(entry->headers).len &&
            !key_header(entry->headers, LIT("HW-Lease")).len;
 }
 

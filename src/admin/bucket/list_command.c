@@ -14,7 +14,7 @@ enum { COLUMNS = sizeof TITLES / sizeof TITLES[0] };
 
 /* Their names in JSON. */
 static const char *const SHARE_NAMES[SHARES] = {"current", "old_versions", "open_uploads",
-                                                "markers", "unknown"};
+                                                "markers", "unknown",      "pages"};
 
 /* ---- asking ---- */
 
@@ -144,6 +144,7 @@ static void print_table(const json_t *buckets) {
 
 static void print_remarks(const json_t *bucket) {
     const json_t *unknown = json_object_get(bucket, SHARE_NAMES[SHARE_UNKNOWN]);
+    const json_t *pages = json_object_get(bucket, SHARE_NAMES[SHARE_PAGES]);
     Buf share = {0};
 
     if (!unknown)
@@ -152,6 +153,12 @@ static void print_remarks(const json_t *bucket) {
     if (json_is_false(json_object_get(bucket, "backup")))
         print_safely(stdout, "%s has its backups off: a restore brings it back empty\n",
                      text_of(bucket, "name"));
+    write_share(&share, pages);
+    if (number_of(pages, "count"))
+        print_safely(stdout,
+                     "%s also has pages, with the elements of large Redis collections: %s\n",
+                     text_of(bucket, "name"), buf_text(&share));
+    buf_clear(&share);
     write_share(&share, unknown);
     if (number_of(unknown, "count"))
         print_safely(stdout,

@@ -22,7 +22,7 @@ static bool has_header(Slice headers, Slice name) {
     return headers.len && header_get(headers, name, &(Slice){0});
 }
 
-static KeyValue value_of(Slice headers, Slice payload) {
+static KeyValue value_of(uint64_t seq, Slice headers, Slice payload) {
     Slice operation = {0};
 
     if (headers.len)
@@ -30,7 +30,11 @@ static KeyValue value_of(Slice headers, Slice payload) {
     if (slice_equal(operation, LIT(KV_DELETE)) || slice_equal(operation, LIT(KV_PURGE)) ||
         has_header(headers, LIT("Nats-Marker-Reason")))
         return (KeyValue){0};
-    KeyValue value = {true, has_header(headers, LIT("HW-Lease")), payload.len};
+    KeyValue value = {.exists = true,
+                      .is_lease = has_header(headers, LIT("HW-Lease")),
+                      .type_hash = hash_slice(key_header(headers, TYPE_HEADER)),
+                      .tree_revision = key_tree_type(headers).len ? seq : 0,
+                      .bytes = payload.len};
     value.expires_ms = key_expires_ms(headers);
     (void)bytes_put(value.start, slice_first(payload, sizeof value.start));
     (void)SHA256((const unsigned char *)payload.ptr, payload.len, value.digest);
@@ -39,6 +43,7 @@ static KeyValue value_of(Slice headers, Slice payload) {
 
 static bool are_equal(const KeyValue *a, const KeyValue *b) {
     return a->exists == b->exists && a->expires_ms == b->expires_ms &&
+           a->type_hash == b->type_hash && a->tree_revision == b->tree_revision &&
            memcmp(a->digest, b->digest, sizeof a->digest) == 0;
 }
 
@@ -55,6 +60,7 @@ static KeyChange *change_of(KeyChanges *changes, Slice subject) {
 
 static void decide(KeyChange *change, bool has_old_expired) {
     buf_clear(&change->reason);
+    change->result = KEY_NOT_SENT;
     if (are_equal(&change->live, &change->old)) {
         change->action = KEY_SAME;
         return;
@@ -64,6 +70,11 @@ static void decide(KeyChange *change, bool has_old_expired) {
     else if (change->old.exists && has_old_expired)
         buf_append_lit(&change->reason, "the old value has expired");
     change->action = change->reason.len ? KEY_SKIP : change->old.exists ? KEY_PUT : KEY_DELETE;
+    if (change->action == KEY_PUT && change->old.tree_revision) {
+        change->result = KEY_REFUSED;
+        buf_append_lit(&change->reason, "it is a large collection. To get it back, restore the "
+                                        "whole bucket beside this one with --as");
+    }
 }
 
 /* ---- the live bucket ---- */
@@ -74,7 +85,8 @@ static bool decode(Side *to, const json_t *message, const char *member, KeyValue
                          base64_read(&payload, slice_of_text(text_of(message, member))) == OK;
 
     if (is_good)
-        *out_value = value_of(buf_slice(&headers), buf_slice(&payload));
+        *out_value =
+            value_of((uint64_t)number_of(message, "seq"), buf_slice(&headers), buf_slice(&payload));
     buf_done(&headers);
     buf_done(&payload);
     return is_good || side_fail(to, "a value of the bucket is not understood");
@@ -167,7 +179,7 @@ static void set_old(KeyChange *change, const BackupEntry *message, const json_t 
     const bool is_too_old =
         max_age_ns > 0 && expires_ns != INT64_MAX && now_ns - message->time_ns >= max_age_ns;
 
-    change->old = value_of(message->headers, message->payload);
+    change->old = value_of(message->seq, message->headers, message->payload);
     change->expires_ns = expires_ns;
     decide(change, is_too_old || (expires_ns && expires_ns <= now_ns));
     buf_done(&change->headers);

@@ -24,6 +24,8 @@ typedef enum KeyResult {
 
 typedef struct KeyValue {
     bool exists, is_lease;
+    uint64_t type_hash;     /* of HW-Type */
+    uint64_t tree_revision; /* of a large collection, whose elements are elsewhere; else 0 */
     size_t bytes;
     char start[VALUE_SHOWN_BYTES];
     unsigned char digest[SHA256_DIGEST_LENGTH];
@@ -36,8 +38,8 @@ typedef struct KeyChange {
     Buf headers, payload; /* of the old value, for KEY_PUT */
     int64_t expires_ns;   /* by the old value's own TTL; 0: it has none; INT64_MAX: "never" */
     KeyAction action;
-    KeyResult result;
-    Buf reason; /* for KEY_SKIP and KEY_REFUSED */
+    KeyResult result; /* A put of a large collection is KEY_REFUSED from the start. */
+    Buf reason;       /* for KEY_SKIP and KEY_REFUSED */
     char subject[];
 } KeyChange;
 

@@ -51,6 +51,10 @@ static void write_value(Buf *out, const KeyValue *value) {
         buf_append_lit(out, "(none)");
         return;
     }
+    if (value->tree_revision) {
+        buf_append_lit(out, "(a large collection)");
+        return;
+    }
     buf_append_char(out, '"');
     buf_append(out, slice_first(slice_from(value->start, sizeof value->start), value->bytes));
     buf_append_char(out, '"');
@@ -64,8 +68,10 @@ static void print_preview(const KeyRestore *restore) {
 
     for (size_t i = 0; i < restore->changes.differing.len; i++) {
         KeyChange *change = restore->changes.differing.at[i];
-        buf_printf(&line, "%-6s  %s  ", action_names[change->action], key_of(restore, change));
-        if (change->action == KEY_SKIP) {
+        buf_printf(&line, "%-6s  %s  ",
+                   change->result == KEY_REFUSED ? "fail" : action_names[change->action],
+                   key_of(restore, change));
+        if (change->reason.len) {
             buf_append(&line, buf_slice(&change->reason));
         } else {
             write_value(&line, &change->live);

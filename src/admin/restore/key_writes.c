@@ -42,6 +42,7 @@ static natsStatus add_own_headers(natsMsg *message, Slice headers, bool keeps_ex
     for (size_t at = 0;
          status == NATS_OK && headers.len && header_next(headers, &at, &name, &value);) {
         if ((slice_starts_with(name, LIT("Nats-")) || slice_starts_with(name, LIT("HW-"))) &&
+            !slice_equal(name, TYPE_HEADER) &&
             !(keeps_expiry && slice_equal(name, REDIS_EXPIRES_HEADER)))
             continue;
         char *name_text = slice_to_text(name), *value_text = slice_to_text(value);

@@ -1,6 +1,7 @@
 #include "command/removal/entry_effects.h"
 
 #include "base/bytes.h"
+#include "object/object_store.h"
 #include "object/upload/upload_record.h"
 #include "proto/bucket.h"
 #include "proto/subject.h"
@@ -32,12 +33,17 @@ static bool marks_object_as_deleted(Slice json) {
     return is_deleted;
 }
 
+/* The pages of a large Redis collection come and go with its key. */
+static bool is_of_page(const Reading *reading, Slice subject) {
+    return reading->has_keys && slice_starts_with(subject, LIT(OBJECT_PRIVATE_PREFIX));
+}
+
 static void add_message(const Reading *reading, const Record *message) {
     const Slice subject = message->subject;
     PubHeaders ask;
 
     pub_headers_parse(message->headers, &ask);
-    if (ask.is_marker || ask.lease_ended.len)
+    if (ask.is_marker || ask.lease_ended.len || is_of_page(reading, subject))
         return;
     if (slice_equal_ignoring_case(ask.rollup, LIT("all")))
         add(reading, EFFECT_PURGE, (Slice){0});
@@ -108,7 +114,7 @@ static void add_purge(const Reading *reading) {
         return;
     const uint64_t below_seq = bytes_get_u64(payload.ptr),
                    keep = bytes_get_u64(payload.ptr + sizeof(uint64_t));
-    if (reading->has_objects && is_of_upload(filter))
+    if ((reading->has_objects && is_of_upload(filter)) || is_of_page(reading, filter))
         return;
     if (reading->has_objects && is_of_one) {
         if (is_receipt_of_client(reading->entry->headers))
