@@ -15,6 +15,7 @@ typedef enum Extension {
     EXTENSION_TXN,
     EXTENSION_TOUCH,
     EXTENSION_KEYS,
+    EXTENSION_ELEMENTS,
     EXTENSION_OBJECT,
     EXTENSION_RESET,
     EXTENSION_AS_OF,
@@ -29,6 +30,7 @@ static const struct {
     [EXTENSION_TXN] = {LIT("HW.TXN"), "hw_transaction_response"},
     [EXTENSION_TOUCH] = {LIT("HW.TOUCH."), "hw_touch_response"},
     [EXTENSION_KEYS] = {LIT("HW.KEYS."), "hw_keys_response"},
+    [EXTENSION_ELEMENTS] = {LIT("HW.ELEMENTS."), "hw_elements_response"},
     [EXTENSION_OBJECT] = {LIT("HW.OBJECT.GET."), NULL},
     [EXTENSION_RESET] = {LIT("CONSUMER.RESET."), "consumer_reset_response"},
     [EXTENSION_AS_OF] = {LIT("DIRECT.GET."), NULL},
@@ -72,10 +74,12 @@ static const JsonField touch_rows[] = {TEXT(subject), TEXT(bind)};
 static const JsonField keys_rows[] = {
     TEXT(filter), JSON_ROW(Named, as_of_seq, "as_of_seq", JSON_UINT),
     JSON_TIME_ROW(Named, as_of_ns, has_as_of_time, JSON_NONE, "as_of_time")};
+static const JsonField elements_rows[] = {TEXT(subject)};
 static const JsonField reset_rows[] = {JSON_ROW(Named, is_forced, "hw_force", JSON_BOOL)};
 static const JsonSchema txn_schema = JSON_SCHEMA("Transaction", txn_rows),
                         touch_schema = JSON_SCHEMA("Touch", touch_rows),
                         keys_schema = JSON_SCHEMA("Keys", keys_rows),
+                        elements_schema = JSON_SCHEMA("Elements", elements_rows),
                         reset_schema = JSON_SCHEMA("Reset", reset_rows);
 
 static Named read_body(const Use *use, const JsonSchema *schema) {
@@ -194,6 +198,11 @@ static Verdict decide_keys(Use *use) {
     return decide_read(use, subject_is_valid(named.filter) ? named.filter : LIT(">"));
 }
 
+static Verdict decide_elements(Use *use) {
+    const Named named = read_body(use, &elements_schema);
+    return decide_read(use, subject_is_literal(named.subject) ? named.subject : LIT(">"));
+}
+
 static Verdict decide_txn(Use *use) {
     const Named named = read_body(use, &txn_schema);
     for (use->op = 0; use->op < named.op_count; use->op++) {
@@ -233,6 +242,8 @@ static Verdict decide(Use *use) {
         return decide_touch(use);
     case EXTENSION_KEYS:
         return decide_keys(use);
+    case EXTENSION_ELEMENTS:
+        return decide_elements(use);
     case EXTENSION_OBJECT:
         use->stream = bucket_object_stream(use->from->home->turn, use->stream);
         return decide_read(use, all);

@@ -71,17 +71,19 @@ export async function swap(
   value: Uint8Array | null,
   expected: number,
   ttl?: string,
+  type?: string,
 ): Promise<Swap> {
   const headers: Header[] = [["Nats-Expected-Last-Subject-Sequence", String(expected)]];
   if (!value) headers.push(["KV-Operation", "DEL"]);
   if (ttl) headers.push(["Nats-TTL", ttl]);
+  if (type) headers.push(["HW-Type", type]);
   try {
     return { revision: (await publish(bucket.prefix + key, value ?? "", headers)).seq };
   } catch (error) {
     if (!hasCode(error, WRONG_LAST_SEQUENCE)) throw error;
     const current = await latest(bucket, key);
     return expected === 0 && current && removalOf(current)
-      ? swap(bucket, key, value, current.seq, ttl)
+      ? swap(bucket, key, value, current.seq, ttl, type)
       : { lostTo: current };
   }
 }

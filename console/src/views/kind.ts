@@ -1,6 +1,6 @@
 // Buckets, object stores and plain streams are all streams. A Kind says how one of them is shown.
 import type { StreamConfig } from "@nats-io/jetstream";
-import type { FunctionComponent } from "preact";
+import type { ComponentChildren, FunctionComponent } from "preact";
 import type { Route } from "../lib/route";
 import type { Stream } from "../server/streams";
 import type { Setting } from "../ui/settings";
@@ -23,7 +23,7 @@ export interface Kind {
   /** Another name under which clients know it, if there is one. */
   alias?: (name: string) => string | undefined;
   columns: Column<Stream>[];
-  summary: (stream: Stream) => string;
+  summary: (stream: Stream) => ComponentChildren;
   /** These need a connection. */
   tabs: Record<string, FunctionComponent<TabProps>>;
   Actions: FunctionComponent<TabProps>;

@@ -72,6 +72,8 @@ static const ApiEndpoint endpoints[] = {
 
     {LIT("HW.KEYS"), 1, 1, API_BODY_FREE, API_STREAM, API_QUIET | API_SETTLED | API_READS,
      LIT("hw_keys_response"), NO_FIELDS, api_on_hw_keys},
+    {LIT("HW.ELEMENTS"), 1, 1, API_BODY_REQUIRED, API_STREAM, API_QUIET | API_READS,
+     LIT("hw_elements_response"), NO_FIELDS, api_on_hw_elements},
     {LIT("HW.OBJECT.GET"), 1, 1, API_BODY_FREE, API_ANYWHERE, API_QUIET,
      LIT("hw_object_get_response"), NO_FIELDS, api_on_hw_object_get},
     {LIT("HW.TOUCH"), 1, 1, API_BODY_REQUIRED, API_STREAM, API_QUIET, LIT("hw_touch_response"),

@@ -5,6 +5,7 @@
 #include "proto/headers.h"
 #include "stream/call/call.h"
 
+void api_on_hw_elements(ApiCall *call);
 void api_on_hw_keys(ApiCall *call);
 void api_on_hw_object_get(ApiCall *call);
 void api_on_hw_touch(ApiCall *call);

@@ -1,6 +1,7 @@
 # Extensions (docs/reference/extensions.md): transactions, leases, refreshed times to live, keys in
 # pages, ranges of objects. May include src/object and what is below it.
 jetstream_sources += files(
+  'api_elements.c',
   'api_keys.c',
   'api_object.c',
   'api_refresh.c',

@@ -1,6 +1,9 @@
 // Key-value buckets as a kind of stream.
 import { count, duration, plural, size } from "../../lib/format";
+import { useLoad } from "../../lib/load";
 import { bucketOf, HISTORY_MAX } from "../../server/bucket";
+import { countKeysWithoutPages } from "../../server/elements";
+import type { Stream } from "../../server/streams";
 import { show } from "../../ui/dialog";
 import { FLAG, SIZE, wholeNumber } from "../../ui/settings";
 import { numberColumn } from "../../ui/table";
@@ -9,6 +12,18 @@ import { DESCRIPTION, MAX_AGE, STORAGE } from "../stream-settings";
 import { Keys } from "./keys";
 import { Watch } from "./watch";
 import { PutKey } from "./write";
+
+const COUNT_POLL_MS = 15_000;
+
+/** Only a bucket that allows a TTL per key can have pages, which are no keys. */
+function KeyCount({ of: { config, state }, write }: { of: Stream; write: (n: number) => string }) {
+  const { data } = useLoad(
+    async () => (config.allow_msg_ttl ? countKeysWithoutPages(config.name) : undefined),
+    [config.name, config.allow_msg_ttl],
+    { everyMs: COUNT_POLL_MS },
+  );
+  return write(data ?? state.num_subjects ?? 0);
+}
 
 export const buckets: Kind = {
   view: "buckets",
@@ -19,7 +34,7 @@ export const buckets: Kind = {
   columns: [
     [
       "Keys",
-      ({ state }) => count(state.num_subjects ?? 0),
+      (stream) => <KeyCount of={stream} write={count} />,
       "number",
       ({ state }) => state.num_subjects ?? 0,
     ],
@@ -32,9 +47,13 @@ export const buckets: Kind = {
       ({ config }) => config.max_age || Infinity,
     ],
   ],
-  summary: ({ state, config }) =>
-    `${plural(state.num_subjects ?? 0, "key")} (deleted ones included) · ${size(state.bytes)} · history of ${config.max_msgs_per_subject}` +
-    (config.max_age ? ` · keys live ${duration(config.max_age)}` : ""),
+  summary(stream) {
+    const { state, config } = stream;
+    const write = (keys: number) =>
+      `${plural(keys, "key")} (deleted ones included) · ${size(state.bytes)} · history of ${config.max_msgs_per_subject}` +
+      (config.max_age ? ` · keys live ${duration(config.max_age)}` : "");
+    return <KeyCount of={stream} write={write} />;
+  },
   tabs: { Keys, Watch },
   Actions({ stream, at }) {
     const bucket = bucketOf(stream);

@@ -3,6 +3,7 @@ import { useRef, useState } from "preact/hooks";
 import { excerpt } from "../../lib/bytes";
 import { useLoad } from "../../lib/load";
 import { type Bucket, historyUpTo, isStillWhole, latest, removalOf } from "../../server/bucket";
+import { isTree, typeOf } from "../../server/elements";
 import { endOf, isLease, rowOf } from "../../server/expiry";
 import type { KeyRow } from "../../server/keys";
 import type { Message } from "../../server/messages";
@@ -13,11 +14,13 @@ import { Badge, Detail, Facts, Time } from "../../ui/parts";
 import { Await, Empty } from "../../ui/states";
 import { type Column, Table } from "../../ui/table";
 import { Value } from "../../ui/value";
+import { Elements } from "./elements";
 import { Expiry, EXPIRY_POLL_MS } from "./expiry";
 import { DeleteKey, PutKey, RollBack } from "./write";
 
 export function revisionExcerpt(revision: Message) {
-  return removalOf(revision) ? <Badge>{removalOf(revision)}</Badge> : excerpt(revision.data);
+  const label = removalOf(revision) ?? (isTree(revision) && `large ${typeOf(revision)}`);
+  return label ? <Badge>{label}</Badge> : excerpt(revision.data);
 }
 
 const authorColumn = (since?: number): Column<Message>[] =>
@@ -45,9 +48,16 @@ function Life({ bucket, name, seq }: { bucket: Bucket; name: string; seq: number
   return <Await of={loaded}>{(row) => row && <Facts of={[["Expires", describe(row)]]} />}</Await>;
 }
 
-function Revision({ shown, history }: { shown: Message; history: Message[] }) {
+interface RevisionProps {
+  bucket: Bucket;
+  name: string;
+  shown: Message;
+  history: Message[];
+}
+
+function Revision({ bucket, name, shown, history }: RevisionProps) {
   const [otherSeq, setOtherSeq] = useState(0);
-  const others = history.filter(({ seq }) => seq !== shown.seq);
+  const others = history.filter((row) => row.seq !== shown.seq && !isTree(row) && !isTree(shown));
   const other = others.find(({ seq }) => seq === otherSeq);
   const [before, after] = other && other.seq > shown.seq ? [shown, other] : [other, shown];
   return (
@@ -55,6 +65,7 @@ function Revision({ shown, history }: { shown: Message; history: Message[] }) {
       <div class="row spread">
         <p class="muted">
           Revision {shown.seq} · <Time of={shown.time} />{" "}
+          {typeOf(shown) && <Badge>{typeOf(shown)}</Badge>}{" "}
           {shown !== history[0] && <Badge tone="warn">not current</Badge>}
         </p>
         {others.length > 0 && (
@@ -81,6 +92,13 @@ function Revision({ shown, history }: { shown: Message; history: Message[] }) {
         </>
       ) : removalOf(shown) ? (
         <p class="notice">The key is {removalOf(shown)}.</p>
+      ) : typeOf(shown) && shown === history[0] && bucket.isWritable ? (
+        <Elements bucket={bucket} name={name} seq={shown.seq} />
+      ) : isTree(shown) ? (
+        <p class="notice">
+          A large collection shows its elements only at its current revision, and not in a mirror or
+          a sealed bucket.
+        </p>
       ) : (
         <Value data={shown.data} />
       )}
@@ -101,7 +119,8 @@ export function Key({ bucket, name, asOf }: { bucket: Bucket; name: string; asOf
     const target = { bucket, name, current, onWritten: () => setChosen(undefined) };
     if (shown !== current)
       return (
-        !removalOf(shown) && (
+        !removalOf(shown) &&
+        !isTree(shown) && (
           <button onClick={() => show(<RollBack {...target} to={shown} />)}>
             Roll back to {shown.seq}
           </button>
@@ -109,11 +128,15 @@ export function Key({ bucket, name, asOf }: { bucket: Bucket; name: string; asOf
       );
     return (
       <>
-        <button
-          onClick={() => show(<PutKey {...target} last={history.find((row) => !removalOf(row))} />)}
-        >
-          Edit
-        </button>
+        {!isTree(current) && (
+          <button
+            onClick={() =>
+              show(<PutKey {...target} last={history.find((row) => !removalOf(row))} />)
+            }
+          >
+            Edit
+          </button>
+        )}
         {!removalOf(current) && (
           <button class="danger" onClick={() => show(<DeleteKey {...target} />)}>
             Delete
@@ -128,7 +151,7 @@ export function Key({ bucket, name, asOf }: { bucket: Bucket; name: string; asOf
       <Await of={loaded}>
         {() =>
           shown ? (
-            <Revision shown={shown} history={history} />
+            <Revision bucket={bucket} name={name} shown={shown} history={history} />
           ) : (
             <Empty
               title={current ? "The history has no value for that time" : "There is no such key"}

@@ -5,6 +5,7 @@ import { useLoad } from "../../lib/load";
 import { go, hrefWith } from "../../lib/route";
 import { parseTime } from "../../lib/units";
 import { type Bucket, removalOf, swap } from "../../server/bucket";
+import { typeOf } from "../../server/elements";
 import { isLease, remainingTtl, writtenTtl } from "../../server/expiry";
 import type { Message } from "../../server/messages";
 import { AmountField, isNever } from "../../ui/amount";
@@ -60,6 +61,8 @@ interface SwapProps extends Target {
   value?: () => Uint8Array;
   /** The value comes from this revision. */
   source?: Message;
+  /** A collection keeps its type. */
+  type?: string;
   children: ComponentChildren;
 }
 
@@ -104,6 +107,7 @@ function SwapDialog({
   hasDraft,
   value,
   source,
+  type,
   children,
 }: SwapProps) {
   const [race, setRace] = useState<Race>();
@@ -118,6 +122,7 @@ function SwapDialog({
       yours,
       (race ? race.theirs : current)?.seq ?? 0,
       yours ? await ttl.header() : "",
+      type,
     );
     if ("lostTo" in result) {
       setRace({ theirs: result.lostTo, yours });
@@ -172,6 +177,7 @@ export function PutKey({ last, ...target }: Target & { last?: Message }) {
       action="Save"
       hasDraft
       source={last}
+      type={typeOf(target.current)}
       value={() => bytesOf(draft)}
     >
       {!target.current && (
@@ -202,6 +208,7 @@ export function RollBack({ to, ...target }: Target & { current: Message; to: Mes
       title={`Roll back ${target.name}?`}
       action="Roll back"
       source={to}
+      type={typeOf(to)}
       value={() => to.data}
     >
       <p>The value of revision {to.seq} is written as a new revision:</p>

@@ -15,7 +15,9 @@ const FRESHNESS = { everyMs: 3000 };
 
 const idOf = ({ server, cid }: Client) => `${server} ${cid}`;
 const nameOf = ({ name, mqtt_client, type, cid }: Client) =>
-  name || mqtt_client || `${type === "s3" ? "S3 client" : "Client"} ${cid}`;
+  name ||
+  mqtt_client ||
+  `${type === "s3" ? "S3 client" : type === "redis" ? "Redis client" : "Client"} ${cid}`;
 const addressOf = ({ ip = "", port }: Client) =>
   ip && `${ip.includes(":") ? `[${ip}]` : ip}:${port}`;
 
