@@ -101,16 +101,20 @@ static void describe_streams(Unit *unit, RedisArgs args, const Blocking *blockin
     buf_done(&text);
 }
 
-void unit_block_if_null(Unit *unit, RedisArgs args) {
+/* It reads the command anew, as a script has used the arena in which its arguments were. */
+void unit_block_if_null(Unit *unit) {
     const Slice reply = slice_from_at(buf_slice(unit->out.buf), unit->reply_at);
+    Slice units = unit->request.units;
     Buf command = {0}, keys = {0};
+    RequestItem item;
     Blocking blocking;
 
     if (unit_has_failed(unit) ||
         !(slice_equal(reply, LIT("*-1\r\n")) || slice_equal(reply, LIT("$-1\r\n")) ||
           slice_equal(reply, LIT("_\r\n"))) ||
-        !blocking_parse(args, &blocking))
+        !request_read_unit(&units, unit->arena, &item) || !blocking_parse(item.args, &blocking))
         return;
+    const RedisArgs args = item.args;
     if (blocking.key_count > BLOCKING_KEYS_MAX) {
         unit_fail(unit, "ERR a command may wait for at most %d keys", BLOCKING_KEYS_MAX);
         return;

@@ -227,8 +227,8 @@ void unit_publish(Unit *unit, RedisArgs args);
 
 /* ---- blocking.c ---- */
 
-/* The unit is this one command, and has run. */
-void unit_block_if_null(Unit *unit, RedisArgs args);
+/* The unit is one command, and has run. */
+void unit_block_if_null(Unit *unit);
 /* It is 0-0 if the stream has no entries. */
 EntryId last_entry_id(struct Collection *stream);
 

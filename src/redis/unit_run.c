@@ -78,7 +78,7 @@ static void run_item(Unit *unit, const RequestItem *item) {
     else
         unit->state = UNIT_POSTPONED;
     if (item->args.len)
-        unit_block_if_null(unit, item->args);
+        unit_block_if_null(unit);
 }
 
 void unit_begin(Unit *unit, int64_t now_ns) {
