@@ -25,6 +25,7 @@ foreach name : [
   'key_grants_fuzz',
   'leaf_parser_fuzz',
   'log_recovery_fuzz',
+  'lua_values_fuzz',
   'lz4_block_fuzz',
   'moved_entry_fuzz',
   'mqtt_fuzz',
@@ -50,6 +51,7 @@ foreach name : [
   's3_request_fuzz',
   's3_signature_fuzz',
   's3_xml_fuzz',
+  'script_frame_fuzz',
   'sealed_box_fuzz',
   'sparkplug_fuzz',
   'subject_fuzz',
@@ -72,8 +74,8 @@ fuzzers = []
 foreach name : fuzz_names
   fuzzers += executable(
     name,
-    name + '.c',
-    dependencies: [jetstream_dep, client_dep, s3_dep, backup_dep, redis_codec_dep, jansson],
+    [name + '.c', name == 'lua_values_fuzz' ? lua_codecs : []],
+    dependencies: [jetstream_dep, client_dep, s3_dep, backup_dep, redis_codec_dep, jansson, lua_deps[0]],
     c_args: '-Wno-missing-prototypes',
     link_args: ['-fsanitize=fuzzer'],
     build_by_default: false,

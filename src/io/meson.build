@@ -4,7 +4,6 @@ io_sources = files(
   'disk_share.c',
   'fiber.c',
   'file_limit.c',
-  'side_process.c',
   'addresses.c', 'block_cache.c', 'try_lock.c', 'chore.c', 'clock.c', 'conn.c', 'conn_coded.c', 'conn_input.c', 'conn_output.c', 'conn_progress.c', 'conn_share.c', 'crowd.c', 'deferred.c', 'group_limits.c', 'dial.c', 'disk_posix.c', 'file_owner.c', 'folder_claim.c', 'io_memory.c', 'io_pool.c', 'linger.c', 'listener.c', 'log_file.c',
   'mailbox.c', 'memory_share.c', 'memory_use.c', 'offload.c', 'outbox.c', 'path_check.c', 'process.c', 'round.c', 'send_ring.c', 'service_manager.c', 'signals.c', 'symlink.c', 'syslog_link.c', 'thread.c', 'thread_local.c', 'timer.c', 'worker.c',
 )

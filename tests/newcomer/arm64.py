@@ -17,7 +17,7 @@ from page import ROOT
 
 TRIPLET = "aarch64-linux-gnu"
 LIBRARIES = """libc6-dev libcmocka-dev libcrypt-dev libcurl4-openssl-dev libexpat1-dev libgcc-12-dev libjansson-dev
-    liblz4-dev libsodium-dev libssl-dev libwslay-dev libxxhash-dev zlib1g-dev""".split()
+    liblua5.1-0-dev lua-bitop-dev lua-cjson-dev liblz4-dev libsodium-dev libssl-dev libwslay-dev libxxhash-dev zlib1g-dev""".split()
 CROSS_FILE = """
 [binaries]
 c = ['clang-22', '--target={triplet}', '--sysroot={root}']

@@ -111,7 +111,7 @@ def try_package(options: argparse.Namespace, folder: Path) -> None:
 def try_image(options: argparse.Namespace, folder: Path) -> None:
     buildah: Words = ["buildah", "--root", folder / "images", "--runroot", folder / "run", "--storage-driver=vfs"]
     binaries, server = folder / "stage/out/usr/bin", options.build / "src/server/holdwater"
-    run("install", "-sD", "-t", binaries, server, f"{server}-client")
+    run("install", "-sD", "-t", binaries, server, f"{server}-client", f"{server}-lua")
     (binaries / "nats-server").symlink_to("holdwater")
     with namespaces() as prefix:
         run(*prefix, *buildah, "from", "--name=base", "scratch")

@@ -1,9 +1,21 @@
 """Lua scripts: their replies, their texts in a cluster, their limits, and the process that runs them."""
 
+import contextlib
 import hashlib
+import json
+import os
+import shutil
+import signal
+import struct
+import sys
+import tempfile
+from pathlib import Path
 
+from lib.memory_limit import set_limit
 from lib.resp.valkey import Valkey
-from lib.resp.wire import Error
+from lib.resp.wire import Error, encode
+from lib.s3.deployments import MIB, PASSWORD, running
+from lib.server import until
 from run import test
 
 NOSCRIPT = Error("NOSCRIPT No matching script.")
@@ -23,6 +35,9 @@ return redis.pcall('incr', 'kept')
 return {pcall(redis.call, 'incr', 'kept')}
 return {xpcall(function() redis.call('nope') end, type)}
 return coroutine.wrap(function() coroutine.yield(redis.call('get', 'kept')) end)()
+redis.call('zadd', 'z', 1.5, 'a') return {redis.call('zscore', 'z', 'a'), redis.call('blpop', 'none', 0), redis.call('publish', 'a', 'b')}
+redis.setresp(3) redis.call('hset', 'h', 'a', 1) redis.call('sadd', 's', 1) return {redis.call('zscore', 'z', 'a'), redis.call('hgetall', 'h'), redis.call('smembers', 's')}
+local t = {} for i = 1, 7999 do t[i] = i end redis.call('del', 'l') return {redis.call('rpush', 'l', unpack(t)), redis.call('lrange', 'l', 0, -1)}
 return (
 return a
 a = 1
@@ -104,20 +119,350 @@ def commands_as_in_valkey():
             yield command, shebang + INCR, 1, "n"
             yield command, shebang + "return redis.call('get', 'n')", 0
     yield from (("EVAL", "return 1", count) for count in ("x", -1, 1))
-    yield from (("EVALSHA", sha, 1, "n") for sha in ("a", "a" * 40, sha_of(INCR), sha_of(INCR).upper()))
+    yield from (
+        ("EVALSHA", sha, 1, "n") for sha in ("a", "a" * 40, sha_of(INCR), sha_of(INCR).upper())
+    )
     yield "EVALSHA_RO", sha_of(INCR), 1, "n"
     for words in "LOAD", "LOAD (", "LOAD a b", "EXISTS", "FLUSH x", "FLUSH sync a", "FLUSH ASYNC":
         yield "SCRIPT", *words.split()
         yield "SCRIPT", "EXISTS", sha_of("("), sha_of(INCR), "x"
-    yield from [("MULTI",), ("EVALSHA", sha_of(INCR), 1, "n"), ("SCRIPT", "LOAD", INCR), ("INCR", "n")]
-    yield from [("EVALSHA", sha_of(INCR), 1, "n"), ("EVAL", "error('x')", 0), ("GET", "n"), ("EXEC",)]
+    yield from [
+        ("MULTI",),
+        ("EVALSHA", sha_of(INCR), 1, "n"),
+        ("SCRIPT", "LOAD", INCR),
+        ("INCR", "n"),
+    ]
+    yield from [
+        ("EVALSHA", sha_of(INCR), 1, "n"),
+        ("EVAL", "error('x')", 0),
+        ("GET", "n"),
+        ("EXEC",),
+    ]
 
 
 @test(servers=(1,))
 def scripts_reply_as_in_Valkey(context):
     with context.start() as servers, Valkey() as valkey:
         for protocol in 2, 3:
-            with valkey.resp(protocol=protocol) as theirs, servers.client(protocol=protocol) as ours:
-                replies = [(words, ours.raw(*words), theirs.raw(*words)) for words in commands_as_in_valkey()]
-            different = [(words, got[:300], wanted[:300]) for words, got, wanted in replies if got != wanted]
+            with (
+                valkey.resp(protocol=protocol) as theirs,
+                servers.client(protocol=protocol) as ours,
+            ):
+                replies = [
+                    (words, ours.raw(*words), theirs.raw(*words))
+                    for words in commands_as_in_valkey()
+                ]
+            different = [
+                (words, got[:300], wanted[:300]) for words, got, wanted in replies if got != wanted
+            ]
             assert not different, "\n".join(map(repr, different))
+
+
+def children_of(server):
+    found = []
+    for path in Path(f"/proc/{server.process.pid}/task").glob("*/children"):
+        with contextlib.suppress(
+            FileNotFoundError, ProcessLookupError
+        ):  # A thread may end meanwhile.
+            found += map(int, path.read_text().split())
+    return found
+
+
+def status_of(pid):
+    """It is empty if the process is gone."""
+    try:
+        lines = Path(f"/proc/{pid}/status").read_text().splitlines()
+    except FileNotFoundError, ProcessLookupError:
+        return {}
+    return {name: value.strip() for name, _, value in (line.partition(":") for line in lines)}
+
+
+def has_error(reply, words):
+    return isinstance(reply, Error) and words in reply.text
+
+
+@test(servers=(1,))
+def a_script_changes_nothing_for_the_next(context):
+    look = """local t = {} for k in pairs(_G) do t[#t+1] = k end table.sort(t)
+        return {t, cjson.encode({{1/3}}), #string, #_G, collectgarbage('setpause', 200), #KEYS, #getmetatable('')}"""
+    with context.start() as servers, servers.client() as client:
+        before = client.call("EVAL", look, 0)
+        assert b"redis" in before[0] and b"io" not in before[0], before
+        for script in [
+            "cjson.encode_max_depth(1) cjson.encode_number_precision(2)",
+            "collectgarbage('setpause', 1000) collectgarbage('stop')",
+            "KEYS[1] = 1 setmetatable(ARGV, {})",
+            "for _, t in pairs{_G, string, getmetatable('')} do pcall(table.insert, t, 1) pcall(rawset, t, 1, 1) end",
+            "for _, t in pairs(_G) do pcall(function() t[1] = 1 end) end",
+            "local _, t = pairs(_G) pcall(rawset, t, 'x', 1) pcall(loadstring('y = 1'))",
+        ]:
+            assert client.call("EVAL", script, 0) is None, script
+            assert client.call("EVAL", look, 0) == before, script
+        draws = set()
+        for _ in range(2):
+            client.call("EVAL", "math.randomseed(1)", 0)
+            draws.add(client.call("EVAL", "return math.random() .. math.random()", 0))
+        assert len(draws) == 2, draws
+
+
+@test(servers=(1,))
+def a_script_has_the_rights_of_its_login(context):
+    reads = ["$JS.API.DIRECT.GET.KV_redis0.>", "$JS.API.CONSUMER.CREATE.KV_redis0.>"]
+    rights = {"owner": [">"], "writer": [*reads, "$KV.redis0.>"], "reader": reads}
+    users = [
+        {"user": name, "password": PASSWORD, "permissions": {"publish": own}}
+        for name, own in rights.items()
+    ]
+    conf = f"""accounts {{
+      A {{ jetstream: enabled, users: {json.dumps(users)} }}
+      B {{ jetstream: enabled, users: [{{user: other, password: {PASSWORD}}}] }}
+    }}"""
+    flush, get = "return redis.call('flushdb')", "return redis.call('get', 'n')"
+    with context.start(conf=conf) as servers, contextlib.ExitStack() as stack:
+        owner, writer, reader, other = (
+            stack.enter_context(servers.client(user=name)) for name in [*rights, "other"]
+        )
+        assert (
+            owner.call("EVAL", INCR, 1, "n") == 1
+            and writer.call("EVALSHA", sha_of(INCR), 1, "n") == 2
+        )
+        for words in ("EVAL", get, 0), ("EVALSHA", sha_of(INCR), 1, "n"), ("SCRIPT", "FLUSH"):
+            assert reader.call(*words).code == "NOPERM", words
+        assert has_error(
+            reader.call("EVALSHA_RO", sha_of(INCR), 1, "n"), "Write commands are not allowed"
+        )
+        assert has_error(
+            reader.call("EVAL_RO", "redis.call('publish', 'a', 'b')", 0), "Write commands are not"
+        )
+        assert writer.call("EVAL", flush, 0).code == "NOPERM"
+        for words in (
+            "'multi'",
+            "'watch', 'n'",
+            "'eval', 'return 1', 0",
+            "'select', 1",
+            "'flushall'",
+        ):
+            assert has_error(
+                owner.call("EVAL", f"redis.call({words})", 0), "not allowed from script"
+            ), words
+        assert other.call("EVALSHA", sha_of(INCR), 1, "n") == NOSCRIPT
+        other.ok("SCRIPT", "FLUSH")
+        assert (
+            reader.call("SCRIPT", "EXISTS", sha_of(INCR)) == [1]
+            and reader.call("EVAL_RO", get, 0) == b"2"
+        )
+        assert owner.call("EVAL", flush, 0) == "OK" and owner.call("GET", "n") is None
+
+
+@test(servers=(1,))
+def the_configuration_can_refuse_scripts(context):
+    with context.start(redis="scripts: false") as servers, servers.client() as client:
+        for words in (
+            ("EVAL", "return 1", 0),
+            ("EVALSHA_RO", "a" * 40, 0),
+            ("SCRIPT", "LOAD", "return 1"),
+        ):
+            assert has_error(client.call(*words), "scripts are turned off"), words
+        assert not children_of(servers[0])
+
+
+@test(servers=(1,))
+def a_flood_of_EVALs_leaves_the_loaded_scripts(context):
+    flood = [f"return {number} --" + "x" * 500_000 for number in range(20)]
+    with context.start() as servers, servers.client() as client:
+        sha = client.call("SCRIPT", "LOAD", INCR)
+        assert [client.call("EVAL", text, 0) for text in flood] == list(range(20))
+        assert client.call("SCRIPT", "EXISTS", sha, sha_of(flood[0]), sha_of(flood[-1])) == [
+            1,
+            0,
+            1,
+        ]
+        assert has_error(client.call("EVAL", " " * (MIB + 1), 0), "the script exceeds")
+
+
+@test(servers=(1,), heavy=True)
+def a_script_beyond_its_limits_writes_nothing_and_harms_no_other_bucket(context):
+    servers = context.prepare()
+    set_limit(servers[0], 256 * MIB)
+    with running(servers), servers.client() as client, servers.client(db=1) as other:
+        for count, (script, why) in enumerate(
+            [
+                ("while true do pcall(function() while true do end end) end", "CPU time"),
+                ("while true do redis.pcall('get', 'k') end", "CPU time"),
+                ("string.find(string.rep('a', 5000), string.rep('.-', 9) .. 'b')", "CPU time"),
+                ("pcall(string.rep, 'x', 2^30)", "16 MiB of memory"),
+                ("local t = {} for i = 1, 1e9 do t[i] = {} end", "16 MiB of memory"),
+                (
+                    "local t = {} for i = 1, 99 do t[i] = ARGV[1] end cjson.encode(t)",
+                    "16 MiB of memory",
+                ),
+                ("local t = {ARGV[1]} t[2] = t t[3] = t return t", "16 MiB of memory"),
+                ("string.find(string.rep('a', 300000), string.rep('a?', 300000))", "has ended"),
+                (
+                    "while true do pcall(redis.call, 'set', 'k', string.rep(ARGV[1], 4)) end",
+                    "max_payload",
+                ),
+            ]
+        ):
+            client.send("EVAL", "redis.call('set', 'k', 1) " + script, 0, "x" * 300_000)
+            assert other.call("EVAL", INCR, 1, "n") == count + 1
+            assert has_error(reply := client.read(), why), (script, reply)
+            assert client.call("EVAL", "return redis.call('exists', 'k')", 0) == 0, script
+        for script, why in [
+            ("local function f() return f() + 1 end f()", "stack overflow"),
+            ("local function f() string.gsub('a', 'a', f) end f()", "stack overflow"),
+            ("assert(loadstring('return ' .. string.rep('(', 100000)))", "too many syntax levels"),
+            ("cmsgpack.unpack(string.rep('\\145', 100000))", "nested too deeply"),
+            ("cjson.decode(string.rep('[', 100000))", "too many nested"),
+        ]:
+            assert has_error(reply := client.call("EVAL", script, 0), why), (script, reply)
+        client.send_bytes(encode("EVAL", "local t = {} t[1] = t return t", 0) + encode("QUIT"))
+        assert (
+            client.until_closed() == b"*1\r\n" * 1000 + b"-ERR reached lua stack limit\r\n+OK\r\n"
+        )
+
+
+@test(servers=(1,))
+def buckets_take_turns_when_there_are_too_many_for_a_process_each(context):
+    servers = context.prepare()
+    set_limit(servers[0], 192 * MIB)
+    with running(servers), servers.client() as client:
+        for count in 1, 2:
+            for database in range(16):
+                client.ok("SELECT", database)
+                assert client.call("EVAL", INCR, 1, "n") == count
+        until(lambda: len(children_of(servers[0])) <= 12, "at most 12 processes")
+
+
+@test(servers=(1,))
+def the_process_is_confined_outlasts_an_aborted_script_and_dies_with_the_server(context):
+    with context.start() as servers, servers.client() as client:
+        assert client.call("EVAL", INCR, 1, "n") == 1
+        [child] = children_of(servers[0])
+        status = status_of(child)
+        assert status["NoNewPrivs"] == "1", status
+        assert (
+            int(status["Seccomp_filters"])
+            == int(status_of(servers[0].process.pid)["Seccomp_filters"]) + 1
+        )
+        with contextlib.suppress(PermissionError):  # Only root may look into the process.
+            assert (
+                os.listdir(f"/proc/{child}/fd") == ["0"]
+                and Path(f"/proc/{child}/environ").read_bytes() == b""
+            )
+
+        aborted = "while true do pcall(redis.call, 'set', 'n', string.rep('x', 1100000)) end"
+        assert has_error(client.call("EVAL", aborted, 0), "max_payload")
+        assert client.call("EVAL", INCR, 1, "n") == 2 and children_of(servers[0]) == [child]
+
+        os.kill(child, signal.SIGKILL)
+        until(lambda: not status_of(child), "the server collects its child")
+        assert client.call("EVAL", INCR, 1, "n") == 3
+        [child] = children_of(servers[0])
+        os.kill(child, signal.SIGSTOP)  # So it does not end by seeing its socket close.
+        servers[0].kill()
+        until(lambda: status_of(child).get("State", "Z")[0] == "Z", "the child dies")
+
+
+# It stands in for holdwater-lua, and answers its first frame with the bytes in the file beside it.
+STAND_IN = f"""#!{sys.executable} -IS
+import os, sys
+os.read(0, 1 << 16)
+os.write(0, open(sys.argv[0] + ".answer", "rb").read())
+os.read(0, 1 << 16)
+"""
+DONE, RESULT, CALL = 7, 9, 10
+
+
+def frame(kind, body):
+    return struct.pack("<IB", len(body), kind) + body
+
+
+@test(servers=(1,))
+def a_missing_or_lying_program_gets_an_error(context):
+    with tempfile.TemporaryDirectory() as folder:
+        context.binary = shutil.copy(context.binary, folder)
+        with context.start() as servers, servers.client() as client:
+            assert has_error(client.call("EVAL", "return 1", 0), "cannot run holdwater-lua")
+            servers[0].until_logged("/holdwater-lua: No such file or directory")
+            program, answer = Path(folder, "holdwater-lua"), Path(folder, "holdwater-lua.answer")
+            program.write_text(STAND_IN)
+            program.chmod(0o755)
+            lies = [
+                frame(RESULT, reply)
+                for reply in (
+                    b"",
+                    b":1\r\n:2\r\n",
+                    b"*2\r\n:1\r\n",
+                    b"+a\n+b\r\n",
+                    b">0\r\n",
+                    b"_\r\n",
+                )
+            ]
+            for lie in *lies, frame(99, b""), frame(CALL, b"\0"), frame(DONE, b"") * 2, b"\xff" * 5:
+                answer.write_bytes(lie)
+                assert has_error(reply := client.call("EVAL", "return 1", 0), "out of order"), (
+                    lie,
+                    reply,
+                )
+            answer.write_bytes(frame(RESULT, b"-ERR honest\r\n"))
+            assert client.call("EVAL", "return 1", 0) == Error("ERR honest")
+
+
+@test(servers=(3,))
+def a_script_is_known_through_each_server_and_after_its_leader_is_killed(context):
+    sent = "return 'sent by EVAL'"
+    with context.start() as servers, contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(servers.client(at)) for at in range(3)]
+        clients[0].ok("SET", "n", 0)
+        leader = servers.leader()
+        others = [client for at, client in enumerate(clients) if at != leader]
+        assert others[0].pipeline([("EVALSHA", sha_of(sent), 0), ("EVAL", sent, 0)]) == [
+            NOSCRIPT,
+            b"sent by EVAL",
+        ]
+        assert others[1].call("EVALSHA", sha_of(sent), 0) == b"sent by EVAL"
+        sha = clients[leader].call("SCRIPT", "LOAD", INCR)
+        # A missing bucket has no leader to ask, so its database shows what a server has itself.
+        for client in others:
+            client.ok("SELECT", 1)
+            until(
+                lambda client=client: client.call("SCRIPT", "EXISTS", sha) == [1],
+                "the news of the script",
+            )
+            client.ok("SELECT", 0)
+        servers[leader].kill()
+        servers.leader(at=(leader + 1) % 3)
+        assert [client.call("EVALSHA", sha, 1, "n") for client in others] == [1, 2]
+        assert [client.call("EVALSHA", sha_of(sent), 0) for client in others] == [
+            b"sent by EVAL"
+        ] * 2
+        others[0].ok("SCRIPT", "FLUSH")
+        others[1].ok("SELECT", 1)
+        until(lambda: others[1].call("SCRIPT", "EXISTS", sha) == [0], "the news of the flush")
+        assert others[0].call("EVALSHA", sha, 1, "n") == NOSCRIPT
+
+
+@test(servers=(3,))
+def a_script_counts_once_when_its_leader_is_killed(context):
+    both = "redis.call('incr', 'a') return redis.call('incr', 'b')"
+    with context.start() as servers:
+        with servers.client() as client:
+            client.ok("SET", "a", 0)
+        leader = servers.leader()
+        with contextlib.ExitStack() as stack:
+            clients = [
+                stack.enter_context(servers.client((leader + 1 + at % 2) % 3)) for at in range(8)
+            ]
+            counts = [client.call("EVAL", both, 0) for client in clients]
+            for client in clients:
+                client.send_bytes(encode("EVALSHA", sha_of(both), 0) * 200)
+            counts.append(clients[0].read())
+            servers[leader].kill()
+            counts += [
+                client.read() for client in clients for _ in range(200 - (client is clients[0]))
+            ]
+            assert sorted(counts) == list(range(1, 1609)), [
+                count for count in counts if not isinstance(count, int)
+            ]
+            assert clients[0].call("MGET", "a", "b") == [b"1608"] * 2

@@ -182,7 +182,8 @@ class EarlierBuild(Build):
             return False
         self._kept.parent.mkdir(parents=True, exist_ok=True)
         # Another checkout may look at any moment, so the server appears whole, and last.
-        for program in (*self.folder.glob(f"{SERVER}-client"), self.folder / SERVER):
+        helpers = [self.folder / f"{SERVER}-{name}" for name in ("client", "lua")]
+        for program in (*filter(Path.exists, helpers), self.folder / SERVER):
             copy = shutil.copy(program, self._kept.with_name(f"new-{os.getpid()}"))
             os.replace(copy, self._kept.with_name(program.name))
         shutil.rmtree(self._sources)

@@ -3,6 +3,7 @@
 #include "front/redis/redis_channels.h"
 #include "io/clock.h"
 #include "monitor/metrics_text.h"
+#include "redis/script/script_news.h"
 #include "redis/script/script_texts.h"
 
 typedef struct SettingsMail {
@@ -50,6 +51,8 @@ static void settings_arrive(Worker *here, Mail *mail) {
     settings_done(&sent->worker->settings);
     sent->worker->settings = sent->settings;
     scripts_allow(sent->settings.has_scripts);
+    if (here->index == 0)
+        script_news_listen(&sent->worker->port->script_news, here);
     LIST_FOR_EACH(link, &sent->worker->connections) {
         CONTAINER_OF(link, RedisConnection, link)->knows_database = false;
     }

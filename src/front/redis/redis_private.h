@@ -31,6 +31,7 @@ struct RedisPort {
     RedisFacts facts;
     uint64_t start_ns;
     AtomicCount connections, total_connections, blocked;
+    Port script_news;      /* It lives on the first worker. */
     RedisWorker workers[]; /* by index */
 };
 

@@ -3,6 +3,8 @@ jetstream_sources += files(
   'script_call.c',
   'script_child.c',
   'script_commands.c',
+  'script_news.c',
   'script_run.c',
   'script_texts.c',
+  'side_process.c',
 )

@@ -3,6 +3,7 @@
 #include "base/map.h"
 #include "proto/redis/resp_parse.h"
 #include "redis/request.h"
+#include "redis/script/script_news.h"
 #include "redis/script/script_texts.h"
 #include "stream/call/jetstream_root.h"
 
@@ -66,7 +67,7 @@ void script_call_write_texts(Buf *out, const RedisAccess *access, Slice units) {
 }
 
 /* This takes the command's reply. An error may be that of a script that does not compile. */
-static void note_command(Slice scope, RedisArgs args, Slice *replies) {
+static void note_command(Worker *home, Slice scope, RedisArgs args, Slice *replies) {
     const bool has_failed = !replies->len || replies->ptr[0] == '-';
     const bool is_loaded = args.len == 3 && is_subcommand(args, LIT("load"));
 
@@ -74,11 +75,16 @@ static void note_command(Slice scope, RedisArgs args, Slice *replies) {
     if (has_failed)
         return;
     if (is_subcommand(args, LIT("flush"))) {
-        script_texts_flush(scope);
+        script_texts_flush(scope, INT64_MAX);
+        script_news_tell_flush(home, scope);
     } else if (is_loaded || is_command(args, LIT("eval")) || is_command(args, LIT("eval_ro"))) {
         const Slice text = args.at[is_loaded ? 2 : 1];
+        if (text.len > SCRIPT_TEXT_BYTES_MAX)
+            return;
         const ScriptSha sha = script_sha_of(text);
         script_texts_add(scope, &sha, text, is_loaded);
+        if (is_loaded)
+            script_news_tell_load(home, scope, text);
     }
 }
 
@@ -91,11 +97,11 @@ void script_call_note_answer(const RedisAccess *access, Slice units, Slice repli
         /* A MULTI that has run has an array of replies. */
         if (item.args.len || !slice_starts_with(replies, LIT("*")) ||
             slice_starts_with(replies, LIT("*-"))) {
-            note_command(scope, item.args, &replies);
+            note_command(access->js->home, scope, item.args, &replies);
             continue;
         }
         replies = slice_from_at(replies, slice_find(replies, '\n') + 1);
         while (request_read_queued(&item.queue, arena, &queued))
-            note_command(scope, queued.args, &replies);
+            note_command(access->js->home, scope, queued.args, &replies);
     }
 }

@@ -9,10 +9,10 @@
 #include "io/atomic_count.h"
 #include "io/clock.h"
 #include "io/memory_use.h"
-#include "io/side_process.h"
 #include "journal/store_memory.h"
 #include "redis/database_private.h"
 #include "redis/redis_call.h"
+#include "redis/script/side_process.h"
 #include "stream/message/stream_wait.h"
 
 #define PROGRAM "holdwater-lua"

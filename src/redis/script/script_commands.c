@@ -191,7 +191,7 @@ static void exists(Unit *unit, RedisArgs args) {
 
 /* The texts that the call has brought are older than the flush. */
 static void flush(Unit *unit) {
-    script_texts_flush(scope_of(unit));
+    script_texts_flush(scope_of(unit), INT64_MAX);
     unit->request.texts = (Slice){0};
     unit->request.has_texts = true;
     resp_write_ok(unit_out(unit));

@@ -4,6 +4,7 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "io/atomic_count.h"
+#include "io/clock.h"
 #include "io/lock.h"
 #include "io/memory_use.h"
 #include "object/digests.h"
@@ -18,6 +19,7 @@ typedef struct Text {
     Link link;
     ScriptSha sha;
     bool is_loaded;
+    int64_t added_ns;
     Shared *bytes;
 } Text;
 
@@ -90,11 +92,10 @@ Shared *script_texts_find(Slice scope, const ScriptSha *sha) {
 }
 
 /* False means that this was its last text, and the scope is freed. */
-static bool drop_oldest(Scope *scope) {
-    Link *oldest = list_pop_front(&scope->by_use[list_is_empty(&scope->by_use[false])]);
-    Text *text = CONTAINER_OF(oldest, Text, link);
+static bool drop(Scope *scope, Text *text) {
     const size_t bytes = shared_len(text->bytes) + TEXT_EXTRA_BYTES;
 
+    list_remove(&text->link);
     (void)map_remove(&scope->texts, script_sha_slice(&text->sha));
     shared_unref(text->bytes);
     mem_free(text);
@@ -106,6 +107,11 @@ static bool drop_oldest(Scope *scope) {
     map_done(&scope->texts);
     mem_free(scope);
     return false;
+}
+
+static void drop_oldest(Scope *scope) {
+    const List *list = &scope->by_use[list_is_empty(&scope->by_use[false])];
+    (void)drop(scope, CONTAINER_OF(list->next, Text, link));
 }
 
 static Scope *largest_scope(void) {
@@ -123,9 +129,9 @@ static Scope *make_room(Slice name, size_t bytes, size_t total_max) {
     Scope *scope;
 
     while ((scope = map_get(&scopes, name)) && scope->bytes + bytes > SCRIPT_SCOPE_BYTES_MAX)
-        (void)drop_oldest(scope);
+        drop_oldest(scope);
     while (total_bytes + bytes > total_max && (scope = largest_scope()))
-        (void)drop_oldest(scope);
+        drop_oldest(scope);
     scope = map_get(&scopes, name);
     if (scope)
         return scope;
@@ -138,14 +144,19 @@ static Scope *make_room(Slice name, size_t bytes, size_t total_max) {
 }
 
 void script_texts_add(Slice name, const ScriptSha *sha, Slice bytes, bool is_loaded) {
+    const int64_t now_ns = clock_wall_ns();
+
     lock_take(&lock);
-    const bool is_known = use(map_get(&scopes, name), sha, is_loaded) != NULL;
+    Text *known = use(map_get(&scopes, name), sha, is_loaded);
+    if (known)
+        known->added_ns = now_ns;
     lock_give(&lock);
-    if (is_known)
+    if (known)
         return;
     const size_t part = memory_use().limit / MEMORY_PARTS, size = bytes.len + TEXT_EXTRA_BYTES;
     Text *text = mem_alloc(sizeof *text);
-    *text = (Text){.sha = *sha, .is_loaded = is_loaded, .bytes = shared_new(bytes.len)};
+    *text = (Text){
+        .sha = *sha, .is_loaded = is_loaded, .added_ns = now_ns, .bytes = shared_new(bytes.len)};
     (void)bytes_put(shared_bytes(text->bytes), bytes);
 
     lock_take(&lock);
@@ -163,9 +174,14 @@ void script_texts_add(Slice name, const ScriptSha *sha, Slice bytes, bool is_loa
     lock_give(&lock);
 }
 
-void script_texts_flush(Slice name) {
+void script_texts_flush(Slice name, int64_t before_ns) {
+    Slice sha;
+    void *text;
+
     lock_take(&lock);
-    for (Scope *scope = map_get(&scopes, name); scope && drop_oldest(scope);)
-        continue;
+    Scope *scope = map_get(&scopes, name);
+    for (size_t i = 0; scope && map_next(&scope->texts, &i, &sha, &text);)
+        if (((Text *)text)->added_ns < before_ns && !drop(scope, text))
+            break;
     lock_give(&lock);
 }

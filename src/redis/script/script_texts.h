@@ -39,7 +39,8 @@ Shared *script_texts_find(Slice scope, const ScriptSha *sha);
 /* This copies the text, which is within the limit. is_loaded says that SCRIPT LOAD has brought it.
  */
 void script_texts_add(Slice scope, const ScriptSha *sha, Slice text, bool is_loaded);
-void script_texts_flush(Slice scope);
+/* This drops the texts that were last added before that Unix time. */
+void script_texts_flush(Slice scope, int64_t before_ns);
 
 /* The configuration may refuse scripts, also those that other servers send to a leader here. */
 void scripts_allow(bool are_allowed);

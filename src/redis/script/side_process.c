@@ -1,9 +1,8 @@
-#include "io/side_process.h"
+#include "redis/script/side_process.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <pthread.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdlib.h>
@@ -16,6 +15,7 @@
 
 #include "io/atomic_count.h"
 #include "io/clock.h"
+#include "io/lock.h"
 #include "io/offload.h"
 
 struct SideProcess {
@@ -26,13 +26,17 @@ struct SideProcess {
     AtomicCount pid, error;
 };
 
-static pthread_once_t once = PTHREAD_ONCE_INIT;
+static Lock opening = LOCK_INITIALIZER;
 static Offload *parent; /* Its one thread runs the jobs in order. */
 
 static void open_parent(void) {
-    /* An ignored SIGCHLD would free the pid of a program that has ended for other processes. */
-    (void)signal(SIGCHLD, SIG_DFL);
-    parent = offload_new(1);
+    lock_take(&opening);
+    if (!parent) {
+        /* With SIGCHLD ignored, another process could get the pid before this one has killed it. */
+        (void)signal(SIGCHLD, SIG_DFL);
+        parent = offload_new(1);
+    }
+    lock_give(&opening);
 }
 
 static int spawn(SideProcess *process, pid_t *out_pid) {
@@ -94,7 +98,7 @@ SideProcess *side_process_start(Worker *home, const char *program, const char *a
                              .program = program,
                              .argument = argument,
                              .socket = ends[1]};
-    (void)pthread_once(&once, open_parent);
+    open_parent();
     offload_submit(parent, &process->start);
     *out_socket = ends[0];
     return process;
