@@ -8,19 +8,31 @@ from run import test
 def counts_that_nothing_bounds_get_errors(context):
     with context.start() as servers, servers.client() as client:
         large = "x" * 100_000
-        assert client.pipeline([["SADD", "set", large], ["HSET", "hash", "a", 1], ["ZADD", "zset", 1, "a"]]) == [1, 1, 1]
+        assert client.pipeline(
+            [["SADD", "set", large], ["HSET", "hash", "a", 1], ["ZADD", "zset", 1, "a"]]
+        ) == [1, 1, 1]
         for name, key in ("SRANDMEMBER", "set"), ("HRANDFIELD", "hash"), ("ZRANDMEMBER", "zset"):
-            assert client.call(name, key, -(10**9)) == Error("ERR value is out of range, count must be at least -1000000")
-        assert client.call("SRANDMEMBER", "set", -(10**6)) == Error("ERR the reply would exceed 32 MiB")
-        assert client.call("SUNION", *["set"] * 10_001) == Error("ERR a command may combine at most 10000 keys")
-        assert client.call("XREAD", "STREAMS", *["s"] * 10_001, *[0] * 10_001) == Error("ERR XREAD may name at most 10000 streams")
+            assert client.call(name, key, -(10**9)) == Error(
+                "ERR value is out of range, count must be at least -1000000"
+            )
+        assert client.call("SRANDMEMBER", "set", -(10**6)) == Error(
+            "ERR the reply would exceed 32 MiB"
+        )
+        assert client.call("SUNION", *["set"] * 10_001) == Error(
+            "ERR a command may combine at most 10000 keys"
+        )
+        assert client.call("XREAD", "STREAMS", *["s"] * 10_001, *[0] * 10_001) == Error(
+            "ERR XREAD may name at most 10000 streams"
+        )
         assert client.call("SINTER", *["set"] * 10_000) == [large.encode()]
 
 
 @test(servers=(1,))
 def approximate_trims_take_the_oldest_entries_in_hundreds(context):
     with context.start() as servers, servers.client() as client:
-        client.pipeline(["XADD", "s", "MAXLEN", "~", 600, number, "a", "b"] for number in range(1, 751))
+        client.pipeline(
+            ["XADD", "s", "MAXLEN", "~", 600, number, "a", "b"] for number in range(1, 751)
+        )
         assert client.call("XLEN", "s") == 650
         assert client.call("XTRIM", "s", "MAXLEN", "~", 551) == 0
         assert client.call("XTRIM", "s", "MAXLEN", "~", 10, "LIMIT", 50) == 50
@@ -33,7 +45,13 @@ def approximate_trims_take_the_oldest_entries_in_hundreds(context):
 @test(servers=(1,))
 def an_entry_gets_its_id_from_the_clock(context):
     with context.start() as servers, servers.client() as client:
-        commands = [["MULTI"], ["TIME"], ["XADD", "s", "*", "a", 1], ["XADD", "s", "*", "a", 2], ["EXEC"]]
+        commands = [
+            ["MULTI"],
+            ["TIME"],
+            ["XADD", "s", "*", "a", 1],
+            ["XADD", "s", "*", "a", 2],
+            ["EXEC"],
+        ]
         (seconds, microseconds), *ids = client.pipeline(commands)[-1]
         ms = int(seconds) * 1000 + int(microseconds) // 1000
         assert ids == [b"%d-0" % ms, b"%d-1" % ms]
@@ -46,5 +64,11 @@ def random_picks_reach_every_element(context):
         members = {b"%d" % number * 1000 for number in range(8)}
         assert client.call("SADD", "set", *members) == len(members)
         assert set(client.call("SRANDMEMBER", "set", -400)) == members
-        assert {member for picks in client.pipeline([["SRANDMEMBER", "set", 3]] * 100) for member in picks} == members
-        assert set(client.pipeline([["SPOP", "set"], ["SADD", "set", *members]] * 300)[::2]) == members
+        assert {
+            member
+            for picks in client.pipeline([["SRANDMEMBER", "set", 3]] * 100)
+            for member in picks
+        } == members
+        assert (
+            set(client.pipeline([["SPOP", "set"], ["SADD", "set", *members]] * 300)[::2]) == members
+        )
