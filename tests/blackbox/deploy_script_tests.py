@@ -152,6 +152,16 @@ def deploy_changes_nothing_unless_all_hosts_are_ready(context):
 
 
 @test()
+def deploy_restarts_the_servers_in_turn_to_close_or_open_the_redis_port(context):
+    reloads = "a reload, b reload, c reload"
+    with Site(context) as site:
+        for port in 0, 6379:
+            site.init("--update", f"--redis-port={port}")
+            assert site.deploy() == f"{reloads}, status, a restart, status, b restart, status, c restart, status"
+        assert site.deploy() == f"{reloads}, status"
+
+
+@test()
 def deploy_restarts_a_single_server_without_waiting_for_others(context):
     with Site(context) as site:
         shutil.rmtree(site.path / "it's out")
