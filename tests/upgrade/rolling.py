@@ -26,12 +26,14 @@ from lib.cluster.regions import SuperCluster
 from lib.cluster.replicas import configure, create_filled, lead_catalog_from, lead_from, messages_of, until_on, writing
 from lib.server import HANG_S, until
 from load import Load
+from rounds_store import check_refusal as check_refusal_of_round
 from versions_store import check_refusal
 
 ALARMS = ("differ", "not understood", "] invalid ", "is invalid", "invalid state", "malformed", "Invalid frame", "store is a copy", "store is older")
 TRANSACTION_LEVEL = 8  # and deduplication
 FAILOVER_LEVEL = 10  # and read replicas, and versions
 LAST_WITHOUT_FINDINGS = 11
+LAST_WITHOUT_REDIS = 12
 KEY = "key: secret, "
 LARGE, SUBJECTS = 12_000, 3000  # several pages of an index file
 FAR_SEQ, GAP_SUBJECTS = 1 << 47, 300
@@ -311,6 +313,8 @@ def add_tests(release):
     add("a cluster is upgraded server by server", upgrade)
     add("an encrypted cluster with index files is upgraded", upgrade_encrypted)
     add("two regions are upgraded, and an old stream fails over", upgrade_regions)
+    if release.level == LAST_WITHOUT_REDIS:
+        add("the earlier release refuses a log with a round of the Redis port", lambda _: check_refusal_of_round(release.binary, release.earlier))
     if release.level == LAST_WITHOUT_FINDINGS:
         add("status shows the warnings of servers of both releases", show_mixed_releases)
     if release.level < FAILOVER_LEVEL:
