@@ -353,6 +353,7 @@ def the_process_is_confined_outlasts_an_aborted_script_and_dies_with_the_server(
 
         aborted = "while true do pcall(redis.call, 'set', 'n', string.rep('x', 1100000)) end"
         assert has_error(client.call("EVAL", aborted, 0), "max_payload")
+        os.kill(child, signal.SIGUSR2)  # systemd sends it to all processes, to begin a lame duck.
         assert client.call("EVAL", INCR, 1, "n") == 2 and children_of(servers[0]) == [child]
 
         os.kill(child, signal.SIGKILL)
@@ -386,8 +387,11 @@ def a_missing_or_lying_program_gets_an_error(context):
             assert has_error(client.call("EVAL", "return 1", 0), "cannot run holdwater-lua")
             servers[0].until_logged("/holdwater-lua: No such file or directory")
             program, answer = Path(folder, "holdwater-lua"), Path(folder, "holdwater-lua.answer")
-            program.write_text(STAND_IN)
+            program.write_text("#!/bin/sh\nexit 127\n")
             program.chmod(0o755)
+            assert has_error(client.call("EVAL", "return 1", 0), "cannot run holdwater-lua")
+            servers[0].until_logged("has ended at its start")
+            program.write_text(STAND_IN)
             lies = [
                 frame(RESULT, reply)
                 for reply in (

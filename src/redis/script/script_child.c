@@ -40,10 +40,10 @@ enum {
 
 struct ScriptChild {
     ObjectState state;
-    SideProcess *process; /* It is NULL unless one runs. The next eight belong to it. */
+    SideProcess *process; /* It is NULL unless one runs. The fields up to timer belong to it. */
     Worker *home;
     Watch watch;
-    bool is_readable, has_hung_up;
+    bool is_readable, has_hung_up, has_answered;
     size_t memory_bytes, memory_bytes_max; /* The first is claimed. */
     uint64_t started_ns, used_ns;
     Timer timer;
@@ -160,6 +160,9 @@ static void fail_for_end(ScriptChild *child) {
 
     if (side_process_write_failure(child->process, &why))
         fail_to_start(child, buf_slice(&why));
+    else if (!child->has_answered)
+        fail_to_start(child, LIT(PROGRAM " has ended at its start; it needs the libraries of "
+                                         "Lua 5.1, lua-cjson and lua-bitop"));
     else
         unit_fail(child->unit,
                   "ERR the process of the script has ended, as when a pattern recurses "
@@ -227,6 +230,7 @@ static bool receive_frame(ScriptChild *child, ScriptFrame *out_frame) {
             return false;
     }
     child->is_readable = child->has_hung_up;
+    child->has_answered = true;
     *out_frame = (ScriptFrame){(unsigned char)input->ptr[SCRIPT_HEAD_BYTES - 1],
                                slice_from_at(buf_slice(input), SCRIPT_HEAD_BYTES)};
     unit_count_work(child->unit, US_PER_FRAME + size / BYTES_PER_US);
@@ -348,7 +352,7 @@ static bool start_process(ScriptChild *child) {
                   strerrordesc_np(errno));
         return false;
     }
-    child->is_readable = child->has_hung_up = false;
+    child->is_readable = child->has_hung_up = child->has_answered = false;
     child->started_ns = child->home->now_ns;
     child->memory_bytes = SCRIPT_FIRST_MEMORY_BYTES;
     child->memory_bytes_max = part > SCRIPT_MEMORY_BYTES_MAX     ? SCRIPT_MEMORY_BYTES_MAX
