@@ -65,6 +65,10 @@ bool channel_of_subject(Worker *home, Slice subject, Slice *out_name) {
     return is_channel;
 }
 
+bool channel_matches(Slice pattern, Slice name, size_t *steps) {
+    return name.len ? redis_key_matches_within(pattern, name, steps) : !pattern.len;
+}
+
 /* ---- markers ---- */
 
 Sub *channels_add_marker(Channels channels, Port *port, ChannelKind kind, Slice name, Slice sid) {
@@ -118,7 +122,7 @@ static void add_pattern(void *cookie, Slice pattern, uint64_t subscribers) {
     if (!slice_starts_with(tally->name, literal_pieces(pattern)))
         return;
     tally->covering += subscribers;
-    if (redis_key_matches_within(pattern, tally->name, &steps) && steps)
+    if (channel_matches(pattern, tally->name, &steps) && steps)
         tally->matching += subscribers;
     worker_spend(tally->home, (CHANNEL_MATCH_STEPS_MAX - steps) / STEPS_PER_UNIT);
 }

@@ -34,6 +34,9 @@ Slice channels_subject(Channels channels, ChannelKind kind, Slice name);
 /* False means that the subject is no channel. It may be one of any bucket. */
 bool channel_of_subject(Worker *home, Slice subject, Slice *out_name);
 
+/* This works like redis_key_matches_within, but as in Redis no star matches an empty name. */
+bool channel_matches(Slice pattern, Slice name, size_t *steps);
+
 /* The caller removes the marker with sub_remove. */
 Sub *channels_add_marker(Channels channels, Port *port, ChannelKind kind, Slice name, Slice sid);
 /* This counts the Redis connections that have subscribed to exactly that channel. */

@@ -1,6 +1,5 @@
 /* PUBSUB. It tells of the whole cluster, and only of what the client may subscribe to. */
 #include "front/redis/redis_channels.h"
-#include "proto/redis/redis_key.h"
 
 enum {
     /* Beyond these, the command gets an error. */
@@ -25,7 +24,7 @@ static void list_channel(void *cookie, Slice name, uint64_t subscribers) {
     Listing *listing = cookie;
 
     if (listing->names.len > REDIS_UNIT_BYTES_MAX ||
-        (listing->pattern && !redis_key_matches_within(*listing->pattern, name, &listing->steps)) ||
+        (listing->pattern && !channel_matches(*listing->pattern, name, &listing->steps)) ||
         !may_see(listing->connection, CHANNEL_NAME, name))
         return;
     resp_write_bulk((RespOut){&listing->names}, name);

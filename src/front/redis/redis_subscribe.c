@@ -1,9 +1,9 @@
 /* SUBSCRIBE, PSUBSCRIBE and their opposites, and the messages for them. The client has one
  * subscription on the bus for each. Its sid is a byte for the kind, and the name. */
+#include "base/ascii.h"
 #include "front/redis/redis_channels.h"
 #include "io/chore.h"
 #include "io/memory_share.h"
-#include "proto/redis/redis_key.h"
 
 enum {
     /* One command may end or check them all in a turn. A further one gets an error. */
@@ -109,7 +109,7 @@ static void append_message(RedisConnection *connection, Slice head, const Messag
 
 static bool matches(RedisConnection *connection, Slice pattern, Slice name) {
     size_t steps = CHANNEL_MATCH_STEPS_MAX;
-    const bool is_match = redis_key_matches_within(pattern, name, &steps);
+    const bool is_match = channel_matches(pattern, name, &steps);
 
     worker_spend(connection->conn->home, (CHANNEL_MATCH_STEPS_MAX - steps) / STEPS_PER_UNIT);
     if (steps)
@@ -369,6 +369,28 @@ void redis_recheck_subscriptions(RedisConnection *connection) {
     client_close(connection->client, CLOSE_AUTH_FAILURE, NULL);
 }
 
+static void refuse(const RedisCommand *command, RedisArgs args, RespOut out) {
+    enum { SHOWN_BYTES_MAX = 128 };
+    const RedisCommandId id = command->id;
+    Buf name = {0};
+
+    buf_append(&name, command->name);
+    if (args.len > 1 &&
+        (id == REDIS_COMMAND_client || id == REDIS_COMMAND_command || id == REDIS_COMMAND_config ||
+         id == REDIS_COMMAND_memory || id == REDIS_COMMAND_pubsub || id == REDIS_COMMAND_script)) {
+        buf_append_char(&name, '|');
+        for (size_t i = 0; i < args.at[1].len && i < SHOWN_BYTES_MAX; i++)
+            buf_append_char(&name, ascii_lower(args.at[1].ptr[i]));
+    }
+    resp_write_errorf(
+        out,
+        "%s Can't execute '%.*s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT "
+        "/ RESET are allowed in this context",
+        id == REDIS_COMMAND_exec ? "EXECABORT Transaction discarded because of:" : "ERR",
+        SLICE_ARG(buf_slice(&name)));
+    buf_done(&name);
+}
+
 bool redis_run_while_subscribed(RedisConnection *connection, const RedisCommand *command,
                                 RedisArgs args, RespOut out) {
     if (connection->is_resp3 || !total(connection))
@@ -389,10 +411,7 @@ bool redis_run_while_subscribed(RedisConnection *connection, const RedisCommand 
         resp_write_bulk(out, args.len > 1 ? args.at[1] : LIT(""));
         return true;
     default:
-        resp_write_errorf(out,
-                          "ERR Can't execute '%.*s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING "
-                          "/ QUIT / RESET are allowed in this context",
-                          SLICE_ARG(command->name));
+        refuse(command, args, out);
         return true;
     }
 }
