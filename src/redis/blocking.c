@@ -66,6 +66,40 @@ bool blocking_parse(RedisArgs args, Blocking *out_blocking) {
     return blocks;
 }
 
+/* ---- the order of arrival ---- */
+
+static bool is_awaited(Unit *unit, Slice key, CollectionType type, uint64_t count) {
+    return waiters_await(unit->database->waiters, unit_subject_of(unit, key), type, count);
+}
+
+/* If one of its keys has an element to spare, the command runs, and takes from its first. */
+bool unit_comes_behind_waiters(Unit *unit, RedisArgs args) {
+    const bool is_woken = unit->request.waiter && !unit->done.units;
+    Blocking blocking;
+    bool has_waiters = false, is_behind = false;
+    Value value;
+
+    if (!unit->round || !unit->database->waiters || is_woken || !blocking_parse(args, &blocking) ||
+        blocking.type == COLLECTION_STREAM || blocking.key_count > BLOCKING_KEYS_MAX)
+        return false;
+    const Slice *keys = args.at + blocking.first_key;
+    for (size_t i = 0; i < blocking.key_count && !has_waiters; i++)
+        has_waiters = is_awaited(unit, keys[i], blocking.type, 1);
+    for (size_t i = 0; has_waiters && i < blocking.key_count; i++) {
+        if (!unit_get(unit, keys[i], &value))
+            continue;
+        const Collection *collection = slice_equal(value.type, COLLECTION_TYPE_NAMES[blocking.type])
+                                           ? collection_open(unit, keys[i], blocking.type)
+                                           : NULL;
+        is_behind =
+            collection && is_awaited(unit, keys[i], blocking.type, collection_len(collection));
+        collections_close(unit);
+        if (!is_behind)
+            break;
+    }
+    return is_behind;
+}
+
 /* ---- a command that has found nothing ---- */
 
 EntryId last_entry_id(Collection *stream) {

@@ -227,6 +227,9 @@ void unit_publish(Unit *unit, RedisArgs args);
 
 /* ---- blocking.c ---- */
 
+/* The unit is this one command, which blocks, and earlier waiters have a claim to all that it could
+ * take. So it finds nothing. */
+bool unit_comes_behind_waiters(Unit *unit, RedisArgs args);
 /* The unit is one command, and has run. */
 void unit_block_if_null(Unit *unit);
 /* It is 0-0 if the stream has no entries. */
@@ -238,6 +241,8 @@ void waiters_run_wait(ApiCall *call, Stream *stream, const ObjectMessage *messag
 void waiters_run_leave(ApiCall *call, Stream *stream, const ObjectMessage *message);
 /* The call of that waiter has run, so no element is kept for it any more. */
 void waiters_on_return(Waiters *all, uint64_t waiter);
+/* At least count commands wait for elements of that type there, or are woken for them. */
+bool waiters_await(const Waiters *all, Slice subject, CollectionType type, uint64_t count);
 /* The round's units have run. */
 void waiters_look(Waiters *all);
 /* The writes that the last look has seen are dropped. */

@@ -71,6 +71,8 @@ static void run_item(Unit *unit, const RequestItem *item) {
 
     if (!item->args.len)
         run_multi(unit, item);
+    else if (unit_comes_behind_waiters(unit, item->args))
+        resp_write_null_array(unit->out);
     else if (!stream || !is_flush(item->args))
         unit_run_command(unit, item->args);
     else if (stream->config->deny_purge)

@@ -260,6 +260,18 @@ void waiters_look_again(Waiters *all) {
     ask_for_look(all);
 }
 
+bool waiters_await(const Waiters *all, Slice subject, CollectionType type, uint64_t count) {
+    const AwaitedKey *key = map_get(&all->keys, subject);
+
+    if (!key)
+        return false;
+    uint64_t found = key->woken;
+    for (const Link *link = key->places.next; link != &key->places && found < count;
+         link = link->next)
+        found += CONTAINER_OF(link, Place, link)->waiter->type == type;
+    return found >= count;
+}
+
 /* ---- the state ---- */
 
 static void init(ObjectState *state) {

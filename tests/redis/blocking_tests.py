@@ -124,6 +124,31 @@ def waiters_are_served_in_the_order_of_their_arrival(context):
 
 
 @test()
+def a_new_command_takes_only_what_the_waiters_leave(context):
+    with (
+        context.start() as servers,
+        servers.client() as other,
+        servers.client() as first,
+        servers.client() as second,
+    ):
+        other.ok("SET", "the bucket", "exists")
+
+        def served(*elements):
+            block(first, other, "BLPOP", "k", 0)
+            assert other.call("EXISTS", "k") == 0
+            second.send_bytes(encode("RPUSH", "k", *elements) + encode("BLPOP", "k", 0))
+            assert second.read() == len(elements)
+            if len(elements) == 1:
+                until(lambda: readable([first, second]) or second.received, "one is served")
+                other.call("RPUSH", "k", "later")
+            return [first.read()[1], second.read()[1]]
+
+        # A server that gets no CPU for a second loses its place, or its lead.
+        assert any(served("only") == [b"only", b"later"] for _ in range(3))
+        assert sorted(served("a", "b")) == [b"a", b"b"]
+
+
+@test()
 def a_client_that_has_left_takes_nothing(context):
     with context.start() as servers, servers.client() as other, servers.client() as last:
         other.ok("SET", "the bucket", "exists")
