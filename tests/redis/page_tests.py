@@ -1,6 +1,8 @@
 """The pages of large collections: they are freed whatever ends their key, and only then."""
 
+import base64
 import json
+import re
 
 from lib.cluster.rig import ask, store
 from lib.memory_limit import peak, set_limit
@@ -229,3 +231,29 @@ def a_million_elements_fit_into_256_MB_and_one_costs_a_few_pages(context):
             ]
         until(lambda: servers.stream_info()["state"]["messages"] == 2, "the sweep")
         assert peak(servers[0]) < limit
+
+
+def head_of(wire, name):
+    """It returns the key's tree, and the packed numbers of its value."""
+    message = wire.request(f"$JS.API.DIRECT.GET.KV_redis0.$KV.redis0.{name}")
+    packed = base64.b64decode(json.loads(message.data)["tree"])
+    (tree,) = re.findall(r"HW-Tree: (\d+)", message.headers)
+    return tree, re.findall(rb"[\x80-\xff]*[\x00-\x7f]", packed)
+
+
+@test(servers=(1,))
+def a_key_cannot_claim_the_pages_of_another(context):
+    key_hash = 2
+    with context.start() as servers, servers.client() as client, servers.wire() as wire:
+        push(client, "secret", range(300))
+        push(client, "mine", range(300, 600))
+        tree, numbers = head_of(wire, "secret")
+        numbers[key_hash] = head_of(wire, "mine")[1][key_hash]
+        forged = json.dumps({"length": 300, "tree": base64.b64encode(b"".join(numbers)).decode()})
+        wire.request("$KV.redis0.mine", forged, {"HW-Type": "list", "HW-Tree": tree})
+
+        answer = wire.api("HW.ELEMENTS.KV_redis0", {"subject": "$KV.redis0.mine"})
+        assert "elements" not in answer and "damaged" in answer["error"]["description"]
+        assert "damaged" in client.call("LSET", "mine", 0, "changed").text
+        assert client.call("DEL", "mine") == 1
+        assert client.call("LRANGE", "secret", 0, -1) == [element(number) for number in range(300)]

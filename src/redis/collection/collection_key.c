@@ -46,6 +46,18 @@ static bool load_json(Collection *collection, Slice json) {
            (collection_len(collection) || collection->type == COLLECTION_STREAM);
 }
 
+/* A NATS client can name any tree in its value, but only the server writes the record. The record
+ * may also be missing, or be that of a later tree, if the bucket has evicted it. */
+static bool owns_tree(const Collection *collection, uint64_t id, TreeHead *head) {
+    TreeRecord record;
+
+    if (!tree_record_read(collection->unit, id, &record) || record.seed != head->seed ||
+        !slice_equal(record.key, collection->key))
+        return false;
+    head->pages_end = record.pages_end;
+    return true;
+}
+
 static bool load_tree(Collection *collection, const Value *value) {
     Tree *const trees[] = {&collection->order, &collection->names};
     const CollectionType type = collection->type;
@@ -56,6 +68,10 @@ static bool load_tree(Collection *collection, const Value *value) {
         head.roots[0].len != (type == COLLECTION_HASH || type == COLLECTION_SET ? 0 : head.len) ||
         head.roots[1].len != (collection_type_has_names(type) ? head.len : 0))
         return false;
+    if (!owns_tree(collection, value->tree, &head)) {
+        unit_miss_page(collection->unit, collection->key, value->tree);
+        return false;
+    }
     collection->pages = pages_open(collection->unit, collection->key, value->tree, &head);
     collection->has_names = collection_type_has_names(type);
     collection->seed = head.seed;
