@@ -6,7 +6,7 @@ import json
 from lib.cluster.levels import pin
 from lib.cluster.rig import ask
 from lib.cluster.stored_keys import key, log_in, run_key, until_level
-from lib.resp.wire import Error
+from lib.resp.wire import Error, encode
 from lib.s3.deployments import PASSWORD, USER
 from lib.server import until
 from lib.wire import Msg
@@ -306,3 +306,18 @@ def databases_of_a_key_need_level_13(context):
         assert [(each["name"], each["kv"]) for each in key(servers[0], "list")["keys"]] == [
             ("old", ["flags:r"])
         ]
+
+
+@test(servers=(1,))
+def the_rest_of_a_pipeline_does_not_outlast_its_rights(context):
+    conf = accounts() + 'max_pending: 8MB\nwrite_deadline: "10m"'
+    with context.start(conf=conf, redis=DATABASES) as servers, servers.client() as owner:
+        owner.ok("MSET", "k", "old", "large", b"v" * 500_000)
+        with client_of(servers, create_key(servers, "shop --kv cache:rw")) as client:
+            client.send_bytes(
+                encode("GET", "large") * 200 + encode("SET", "k", "new") + encode("QUIT")
+            )
+            assert len(client.read()) == 500_000
+            key(servers[0], "update shop --kv cache:r")
+            client.until_closed()
+        assert owner.call("GET", "k") == b"old"

@@ -188,20 +188,6 @@ void redis_blocked_on_hung_up(RedisConnection *connection) {
 }
 
 void redis_blocked_recheck(RedisConnection *connection) {
-    const RedisPipeline *pipeline = &connection->pipeline;
-    Client *client = connection->client;
-
-    if (!connection->blocked)
-        return;
-    const Slice bucket =
-        redis_database_bucket(client, redis_configured(connection), connection->database);
-    /* The call may have any command that the rights allowed when it was made. */
-    const unsigned needed = pipeline->call.writes ? connection->rights.flags : REDIS_READS;
-    if (slice_equal(bucket, pipeline->access.bucket) &&
-        redis_rights_allow(redis_rights_on(client, bucket), needed))
-        return;
-    CLIENT_LOG(client, LOG_INFO_LEVEL,
-               "Closing a blocked client that has lost rights on bucket %.*s",
-               SLICE_ARG(pipeline->access.bucket));
-    client_close(client, CLOSE_AUTH_FAILURE, NULL);
+    if (connection->blocked)
+        (void)redis_pipeline_recheck(connection);
 }

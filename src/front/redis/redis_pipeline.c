@@ -168,10 +168,34 @@ void redis_pipeline_send(RedisConnection *connection) {
     redis_call_send(&pipeline->call, &pipeline->access);
 }
 
-/* The rest of a call waits until the client has read the replies to its first part. */
+bool redis_pipeline_recheck(RedisConnection *connection) {
+    RedisPipeline *pipeline = &connection->pipeline;
+    Client *client = connection->client;
+    const size_t database =
+        connection->is_flushing_all ? connection->next_flushed - 1 : connection->database;
+    const Slice bucket = redis_database_bucket(client, redis_configured(connection), database);
+    /* The call may have any command that the rights allowed when it was made. */
+    const unsigned needed = pipeline->call.writes ? connection->rights.flags : REDIS_READS;
+
+    if (slice_equal(bucket, pipeline->access.bucket)) {
+        const RedisRights rights = redis_rights_on(client, bucket);
+        pipeline->access.may_create &= rights.may_create;
+        if (redis_rights_allow(rights, needed))
+            return true;
+    }
+    CLIENT_LOG(client, LOG_INFO_LEVEL,
+               "Closing a client whose waiting commands have lost their rights on bucket %.*s",
+               SLICE_ARG(pipeline->access.bucket));
+    client_close(client, CLOSE_AUTH_FAILURE, NULL);
+    return false;
+}
+
+/* The rest of a call waits until the client has read the replies to its first part. The client
+ * decides how long that takes, so its rights may have changed. */
 void redis_pipeline_on_drained(RedisConnection *connection) {
     if (!redis_pipeline_is_empty(connection) && !connection->pipeline.is_sent &&
-        !redis_is_behind(connection))
+        !redis_is_behind(connection) &&
+        (connection->knows_database || redis_pipeline_recheck(connection)))
         redis_pipeline_send(connection);
 }
 

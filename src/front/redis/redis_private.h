@@ -189,6 +189,8 @@ static inline bool redis_pipeline_is_empty(const RedisConnection *connection) {
 }
 /* This sends the call, which is not empty. Nothing is read until all of it is answered. */
 void redis_pipeline_send(RedisConnection *connection);
+/* False: the login may not run its call any more, and this has closed the connection. */
+bool redis_pipeline_recheck(RedisConnection *connection);
 void redis_pipeline_on_drained(RedisConnection *connection);
 void redis_pipeline_done(RedisConnection *connection);
 
