@@ -52,6 +52,7 @@ static Request request_of(const RedisCall *call) {
                      .waiter = call->waiter,
                      .value_bytes_max = (uint32_t)max,
                      .is_resp3 = access->is_resp3,
+                     .may_write = access->may_write,
                      .may_flush = access->may_flush,
                      .may_publish = access->may_publish};
 }

@@ -33,6 +33,7 @@ typedef struct RedisAccess {
     Slice author;         /* as author_text gives it */
     uint64_t value_bytes_max;
     bool is_resp3;
+    bool may_write;   /* Its scripts get no process that has run those of a login without this. */
     bool may_flush;   /* A script may call FLUSHDB. */
     bool may_publish; /* A script may publish, to any channel. */
     bool may_create;  /* Without it, a write to a missing bucket gets NOPERM. */

@@ -9,6 +9,7 @@ enum {
     MAY_FLUSH = 2,
     MAY_PUBLISH = 4,
     HAS_TEXTS = 8,
+    MAY_WRITE = 16,
     REQUEST_END_BYTES = 18,
     ANSWER_END_BYTES = 20
 };
@@ -40,9 +41,9 @@ void request_write_end(Buf *out, const Request *request) {
     bytes_append_u32(out, request->value_bytes_max);
     bytes_append_u32(out, (uint32_t)request->texts.len);
     buf_append_char(
-        out,
-        (char)((request->is_resp3 ? IS_RESP3 : 0) | (request->may_flush ? MAY_FLUSH : 0) |
-               (request->may_publish ? MAY_PUBLISH : 0) | (request->has_texts ? HAS_TEXTS : 0)));
+        out, (char)((request->is_resp3 ? IS_RESP3 : 0) | (request->may_flush ? MAY_FLUSH : 0) |
+                    (request->may_publish ? MAY_PUBLISH : 0) |
+                    (request->has_texts ? HAS_TEXTS : 0) | (request->may_write ? MAY_WRITE : 0)));
 }
 
 /* This moves the last len bytes of *from to *out_end. */
@@ -67,6 +68,7 @@ bool request_parse(Slice body, Request *out_request) {
                              .waiter = bytes_get_u64(end.ptr + 1),
                              .value_bytes_max = bytes_get_u32(end.ptr + 9),
                              .is_resp3 = flags & IS_RESP3,
+                             .may_write = flags & MAY_WRITE,
                              .may_flush = flags & MAY_FLUSH,
                              .may_publish = flags & MAY_PUBLISH,
                              .has_texts = flags & HAS_TEXTS};

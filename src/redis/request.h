@@ -26,7 +26,7 @@ typedef struct Request {
     Slice texts; /* With has_texts, these are the scripts that the sender knows (script_call.h). */
     uint64_t waiter; /* The first unit has blocked under that id, unless it is 0. */
     uint32_t value_bytes_max;
-    bool is_resp3, may_flush, may_publish, has_texts;
+    bool is_resp3, may_write, may_flush, may_publish, has_texts;
 } Request;
 
 /* It is a unit, or a part of a MULTI's queue. */

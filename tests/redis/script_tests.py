@@ -470,3 +470,27 @@ def a_script_counts_once_when_its_leader_is_killed(context):
                 count for count in counts if not isinstance(count, int)
             ]
             assert clients[0].call("MGET", "a", "b") == [b"1608"] * 2
+
+
+@test(servers=(1,))
+def the_process_of_a_reader_runs_no_script_of_a_writer(context):
+    users = [
+        {"user": "writer", "password": PASSWORD},
+        {"user": "reader", "password": PASSWORD, "permissions": {"publish": {"deny": "$KV.>"}}},
+    ]
+    conf = f"accounts {{ A {{ jetstream: enabled, users: {json.dumps(users)} }} }}"
+    with (
+        context.start(conf=conf) as servers,
+        servers.client(user="writer") as writer,
+        servers.client(user="reader") as reader,
+    ):
+
+        def process_after(client, command):
+            assert client.call(command, "return 1", 0) == 1
+            until(lambda: len(children_of(servers[0])) == 1, "one process")
+            return children_of(servers[0])
+
+        first = process_after(writer, "EVAL")
+        assert process_after(writer, "EVAL_RO") == process_after(writer, "EVAL") == first
+        assert process_after(reader, "EVAL_RO") == process_after(reader, "EVAL_RO") == first
+        assert process_after(writer, "EVAL") != first

@@ -77,6 +77,7 @@ static bool prepare_call(RedisConnection *connection, RespOut out) {
                       .value_bytes_max = client_payload_max(connection->client),
                       .is_resp3 = connection->is_resp3,
                       .declared = connection->declared.name.len ? &connection->declared : NULL,
+                      .may_write = connection->rights.flags & REDIS_WRITES,
                       .may_flush = connection->rights.flags & REDIS_FLUSHES,
                       .may_create = connection->rights.may_create};
     return true;

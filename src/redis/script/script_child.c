@@ -44,6 +44,7 @@ struct ScriptChild {
     Worker *home;
     Watch watch;
     bool is_readable, has_hung_up, has_answered;
+    bool has_served_reader;                /* It has run a script of a login that may not write. */
     size_t memory_bytes, memory_bytes_max; /* The first is claimed. */
     uint64_t started_ns, used_ns;
     Timer timer;
@@ -393,6 +394,10 @@ ScriptChild *script_child_begin(Unit *unit) {
         return NULL;
     ScriptChild *child = object_state_get(unit_stream(unit), &CHILD_OPS);
     child->home = unit_stream(unit)->group.home;
+    /* A reader that has taken the process over must not get the rights of a writer's script. */
+    if (child->has_served_reader && unit->request.may_write)
+        end_process(child);
+    child->has_served_reader = !unit->request.may_write;
     child->unit = unit;
     child->began_ns = child->home->now_ns;
     child->work_us_before = unit->total_work_us;
