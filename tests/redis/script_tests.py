@@ -1,6 +1,7 @@
 """Lua scripts: their replies, their texts in a cluster, their limits, and the process that runs them."""
 
 import contextlib
+import dataclasses
 import hashlib
 import json
 import os
@@ -14,8 +15,9 @@ from pathlib import Path
 from lib.memory_limit import set_limit
 from lib.resp.valkey import Valkey
 from lib.resp.wire import Error, encode
-from lib.s3.deployments import MIB, PASSWORD, running
-from lib.server import until
+from lib.s3.deployments import ACCOUNTS, MIB, PASSWORD, running
+from lib.server import free_port, until
+from lib.wire import Msg, Wire
 from run import test
 
 NOSCRIPT = Error("NOSCRIPT No matching script.")
@@ -494,3 +496,31 @@ def the_process_of_a_reader_runs_no_script_of_a_writer(context):
         assert process_after(writer, "EVAL_RO") == process_after(writer, "EVAL") == first
         assert process_after(reader, "EVAL_RO") == process_after(reader, "EVAL_RO") == first
         assert process_after(writer, "EVAL") != first
+
+
+@test(servers=(3,))
+def loaded_scripts_do_not_cross_a_leafnode_of_the_system_account(context):
+    port, login = free_port(), {"user": "sys", "pass": "sys"}
+    listen = f'leafnodes {{ listen: "127.0.0.1:{port}" }}\n'
+    remote = (
+        f'leafnodes {{ remotes: [{{url: "nats://sys:sys@127.0.0.1:{port}", account: SYS}}] }}\n'
+    )
+    with (
+        dataclasses.replace(context, servers=1).start(conf=ACCOUNTS + listen) as hub,
+        context.start(conf=ACCOUNTS + remote, jetstream="domain: edge") as edge,
+        Wire(hub[0].port, login) as at_hub,
+        Wire(edge[0].port, login) as at_edge,
+        edge.client() as client,
+    ):
+
+        def has_crossed(mark):
+            at_edge.pub("mark.REDIS.x", mark)
+            seen.extend(op.data for op in at_hub.flush() if isinstance(op, Msg))
+            return mark in seen
+
+        seen = []
+        at_hub.sub("*.REDIS.>")
+        until(lambda: has_crossed(b"before"), "the link")
+        assert len(client.call("SCRIPT", "LOAD", "return 'private'")) == 40
+        until(lambda: has_crossed(b"after"), "a later message")
+        assert set(seen) == {b"before", b"after"}

@@ -6,7 +6,8 @@
 #include "redis/script/script_texts.h"
 #include "stream/call/jetstream_root.h"
 
-#define SUBJECT LIT("$SYS.REDIS.SCRIPTS")
+/* No leafnode of another JetStream domain gets "$JSC.>". It may have accounts of the same names. */
+#define SUBJECT LIT("$JSC.REDIS.SCRIPTS")
 
 enum { SCOPE_BYTES_MAX = 1024 };
 
