@@ -5,7 +5,7 @@
 # repair/: `holdwater repair`.
 # restore/: `holdwater restore --stream`.
 # status/: `holdwater status`.
-redis_codec_sources = files('redis/redis_slots.c', 'redis/redis_url.c', 'redis/redis_value.c')
+redis_codec_sources = files('redis/redis_slots.c', 'redis/redis_url.c')
 redis_codec_lib = static_library('redis_codec', redis_codec_sources, dependencies: proto_dep)
 redis_codec_dep = declare_dependency(link_with: redis_codec_lib, dependencies: proto_dep)
 admin_sources = files(
@@ -37,13 +37,17 @@ admin_sources = files(
   'move/move_command.c',
   'move/move_consumers.c',
   'move/move_stream.c',
+  'redis/collection_walk.c',
   'redis/copy_command.c',
   'redis/copy_keys.c',
+  'redis/copy_large.c',
   'redis/copy_listing.c',
   'redis/copy_run.c',
   'redis/key_set.c',
+  'redis/kv_collections.c',
   'redis/kv_target.c',
   'redis/redis_link.c',
+  'redis/redis_pages.c',
   'redis/redis_reading.c',
   'redis/redis_sentinel.c',
   'redis/redis_shards.c',

@@ -17,6 +17,8 @@ typedef enum Extension {
     EXTENSION_KEYS,
     EXTENSION_ELEMENTS,
     EXTENSION_OBJECT,
+    EXTENSION_REDIS_READ,
+    EXTENSION_REDIS_WRITE,
     EXTENSION_RESET,
     EXTENSION_AS_OF,
     EXTENSION_CURRENT,
@@ -32,6 +34,8 @@ static const struct {
     [EXTENSION_KEYS] = {LIT("HW.KEYS."), "hw_keys_response"},
     [EXTENSION_ELEMENTS] = {LIT("HW.ELEMENTS."), "hw_elements_response"},
     [EXTENSION_OBJECT] = {LIT("HW.OBJECT.GET."), NULL},
+    [EXTENSION_REDIS_READ] = {LIT("HW.REDIS.READ."), "hw_redis_response"},
+    [EXTENSION_REDIS_WRITE] = {LIT("HW.REDIS.WRITE."), "hw_redis_response"},
     [EXTENSION_RESET] = {LIT("CONSUMER.RESET."), "consumer_reset_response"},
     [EXTENSION_AS_OF] = {LIT("DIRECT.GET."), NULL},
 };
@@ -230,6 +234,16 @@ static Verdict decide_touch(Use *use) {
     return may_ask_or_is_named(use, LIT("STREAM.MSG.DELETE.")) ? PERMITTED : PERMITTED_IF_STANDARD;
 }
 
+/* As on the Redis port, the rights are those to the whole bucket. */
+static Verdict decide_redis(Use *use) {
+    const Slice bucket = slice_from_at(use->stream, strlen(KV_STREAM_PREFIX));
+    const Slice keys = bucket_kv_subject(use->from->home->turn, bucket, LIT(">"));
+
+    if (use->extension == EXTENSION_REDIS_WRITE && !may_publish(use, keys))
+        return REFUSED;
+    return decide_read(use, keys);
+}
+
 static Verdict decide(Use *use) {
     /* A leafnode link is told who subscribes to what, so the link's own rights decide a bind. */
     if (use->extension != EXTENSION_BIND && use->rights->is_unchecked &&
@@ -247,6 +261,9 @@ static Verdict decide(Use *use) {
     case EXTENSION_OBJECT:
         use->stream = bucket_object_stream(use->from->home->turn, use->stream);
         return decide_read(use, all);
+    case EXTENSION_REDIS_READ:
+    case EXTENSION_REDIS_WRITE:
+        return decide_redis(use);
     case EXTENSION_RESET: /* it reaches messages before the consumer's start */
         return permit_if(may_ask(use, consumer_create, use->rest) ||
                          may_ask(use, LIT("CONSUMER.DURABLE.CREATE."), use->rest) ||

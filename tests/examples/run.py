@@ -100,7 +100,8 @@ def output_of(words, folder, servers, **more):
 
 def topics():
     programs = {path.stem for pattern in ("javascript/*.mjs", "python/*.py") for path in EXAMPLES.glob(pattern)}
-    return sorted(programs - {"cluster_client", "resume_upload"})  # tests/s3/multipart_tests.py runs the upload
+    # tests/s3/multipart_tests.py runs the upload, and tests/redis/move_tests.py the way back.
+    return sorted(programs - {"cluster_client", "resume_upload", "back_to_redis"})
 
 
 def key_files(folder, servers):

@@ -1,30 +1,11 @@
-"""The S3 guide and the steps of the move from Redis and S3 run as printed."""
+"""The S3 guide and the steps of the move from S3 run as printed."""
 
-import os
 import re
-import subprocess
-import sys
-import tempfile
-from pathlib import Path
 
-from lib.paths import ROOT
-from lib.processes import Process
 from lib.s3.deployments import MIB, PASSWORD, USER, Context
-from lib.s3.manual import END_JOBS, run_script, script_of, text_of
+from lib.s3.manual import run_script, script_of, text_of
 from lib.s3.programs import Programs
-from lib.s3.redis_server import Redis
-from lib.server import HANG_S, free_port
 from run import test
-
-NATS_JS = """node --input-type=module <<'END'
-import { readFileSync } from "node:fs";
-import { connect } from "@nats-io/transport-node";
-const { servers, app } = JSON.parse(readFileSync("operator/cluster.json"));
-const nc = await connect({ servers, user: app.user, pass: app.password, tls: { caFile: "operator/ca.pem" } });
-await nc.request("$KV.cache.user.3", "Alan", { timeout: 60000 });
-await nc.close();
-END
-"""
 
 
 def section(title):
@@ -40,47 +21,6 @@ def the_S3_guide_runs_as_printed(context):
         for promised in re.findall(r"# prints: (.*)", text):
             _, found, rest = rest.partition(promised)
             assert found, f"{promised!r} is not in:\n{output}"
-
-
-@test(servers=(3,))
-def the_move_from_Redis_and_back_runs_as_printed(context):
-    copy, follow, verify, switch, write, back = section("From Redis")
-    meanwhile = 'redis-cli -u "$REDIS_URL" set changed:later yes\n'
-    odd = {"=.a=2Eb=3D2E=41=3A==": b":a.b=2E=41=3A==", "==.=FF=3D3D20": b"=:\xff=3D20"}
-    more = "".join(f"nats kv put cache '{key}' odd\n" for key in odd)
-    with context.start() as servers, Redis() as old, Programs(servers) as programs:
-        old.client.mset({"user:1": "Ada", "kept": "as it is"})
-        old.client.hset("cart:1", "tea", 3)
-        steps = [copy, follow, meanwhile, verify, switch, "nats kv get cache changed.later --raw\n", write, more, back]
-        output = run_script(context, programs, steps, REDIS_URL=old.url, PYTHONPATH=str(ROOT / "examples/python"))
-        assert "Ada" in output and "4 equal, 0 differ, 0 skipped\nyes" in output, output
-        assert old.client.mget("user:1", "user:2", "kept", *odd.values()) == [None, b"Grace", b"as it is", b"odd", b"odd"]
-        assert old.client.hgetall("cart:1") == {b"tea": b"3"} and old.client.dbsize() == 6
-
-
-@test(servers=(1,))
-def nats_js_and_the_way_back_to_Redis_work_after_init_with_an_address(context):
-    copy, follow, _, switch, write, back = section("From Redis")
-    ports = " ".join(f"--{name}={free_port()}" for name in ("port", "cluster-port", "monitor-port", "s3-port"))
-    with tempfile.TemporaryDirectory(prefix="hw-s3-") as folder, Redis() as old:
-        path = f"{Path(context.binary).parent}:{Path(sys.executable).parent}:{ROOT}/.deps:{os.environ['PATH']}"
-        env = {"PATH": path, "HOME": folder, "REDIS_URL": old.url, "NATS_TIMEOUT": f"{HANG_S}s", "PYTHONPATH": f"{ROOT}/examples/python"}
-
-        def run(*blocks):
-            words = ["timeout", str(HANG_S), "bash", "-euo", "pipefail", "-c", "\n".join(blocks)]
-            done = subprocess.run(words, cwd=folder, env=os.environ | env, capture_output=True, text=True, check=False)
-            assert done.returncode == 0, done.stdout + done.stderr
-
-        old.client.set("user:1", "Ada")
-        Path(folder, "node_modules").symlink_to(ROOT / "examples/javascript/node_modules")
-        run(f"holdwater init --hosts 127.0.0.1 --out . --store-dir {folder}/store --backup-to {folder}/backups {ports}")
-        with Process([context.binary, "-c", f"{folder}/127.0.0.1/holdwater.conf"], Path(folder, "log")) as server:
-            start = ". operator/env.sh; until holdwater status; do sleep 0.1; done; holdwater backup --cluster"
-            try:
-                run(END_JOBS, start, copy, follow, switch, write, NATS_JS, back)
-            finally:
-                server.terminate()
-        assert old.client.mget("user:1", "user:2", "user:3") == [None, b"Grace", b"Alan"]
 
 
 @test(servers=(3,))

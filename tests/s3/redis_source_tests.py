@@ -33,9 +33,9 @@ def copy_redis_makes_a_full_Redis_evict_nothing(context):
         client.hset("huge", "field", value * 80)
         client.connection_pool.disconnect()
         client.config_set("maxmemory", client.info()["used_memory"] + 3_000_000)
-        assert "181 written, 0 unchanged, 0 deleted, 3 skipped" in ends_with(1, command(context, old.url, servers))
-        said = ends_with(1, command(context, as_reader(old), servers, "--verify", "--match", "?[^u]*"))
-        assert "181 equal, 0 differ, 2 skipped" in said and "evictions will not be noticed" in said, said
+        assert "183 written, 0 unchanged, 0 deleted, 1 skipped" in ends_with(1, command(context, old.url, servers))
+        said = ends_with(0, command(context, as_reader(old), servers, "--verify", "--match", "?[^u]*"))
+        assert "183 equal, 0 differ, 0 skipped" in said and "evictions will not be noticed" in said, said
         assert (client.dbsize(), client.info()["evicted_keys"]) == (184, 0)
 
         with in_background(command(context, old.url, servers, "--follow", "--match", "string:*")) as copy:

@@ -80,14 +80,14 @@ def copy_redis_names_what_it_skips_and_drops_the_old_copy(context):
         old.client.mset({"grows": "small", "almost": bytes(1_000_000), "brief": "x"})
         ends_with(0, words)
         old.client.mset({"grows": bytes(2_000_000), "k" * 5000: "long name"})
-        old.client.xadd("events", {"a": "b"})
-        old.client.rpush("wide", *[bytes(1000)] * 200)  # six bytes of JSON for each
+        old.client.rpush("wide", *range(1000), bytes(1_100_000))
+        old.client.hset("huge", "field", bytes(3_000_000))
         said = ends_with(1, words)
-        for text in ('"grows": its value is larger', '"wide": its value', '"events": a bucket has no values of the type "stream"'):
+        for text in ('"grows": its value is larger', '"wide": the bucket does not take it', '"huge": one of its elements is too large'):
             assert f"skipped {text}" in said, said
         assert 'kkk"...: its name is too long' in said and "1 deleted, 4 skipped" in said, said
         assert value_of(wire, "grows") is None and value_of(wire, "almost") == bytes(1_000_000)
-        assert "4 skipped" in ends_with(1, [*words, "--verify"])
+        assert "1 differ, 3 skipped" in ends_with(1, [*words, "--verify"])
 
         old.client.pexpire("brief", 1500)
         ends_with(0, [*words, "--match", "brief"])

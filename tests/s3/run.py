@@ -10,7 +10,6 @@ from pathlib import Path
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-sys.path.append(str(Path(__file__).resolve().parents[2] / "examples/python"))
 from lib import runner
 from lib.runner import Skip  # noqa: F401
 from lib.s3.deployments import SESSION, Context

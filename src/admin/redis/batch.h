@@ -1,7 +1,7 @@
 /* Batch: keys that are read from both sides and compared together. */
 #pragma once
 
-#include "base/arena.h"
+#include "admin/redis/collection_walk.h"
 
 enum { BATCH_KEYS_MAX = 500 };
 
@@ -16,6 +16,7 @@ typedef enum Presence {
 typedef struct Held {
     Presence presence;
     Slice value;
+    Slice type, tree;   /* These are the headers HW-Type and HW-Tree. A string has neither. */
     int64_t expires_ms; /* Unix time by the clock of Redis; 0: never */
 } Held;
 
@@ -43,6 +44,13 @@ typedef struct Item {
     Held source, target;
     int64_t read_ms; /* when Redis was read, by its clock */
     ReplicationId source_id;
+    bool has_exact_expiry; /* Redis has told the time itself, and not only what is left of it. */
+    CollectionType type;   /* It counts if the source has a type. */
+    bool has_groups;       /* The stream has consumer groups. */
+    /* A large collection is read and written by pages. Its summary takes the place of its value. */
+    bool is_large, has_same_elements;
+    Summary summary;
+    EntryId copied_last_id;
     bool is_cut_short; /* the bucket's TTL would end the target before its own expiry */
     Slice skip_reason;
     uint64_t revision; /* of the value or marker in the bucket; 0: none */
@@ -50,6 +58,11 @@ typedef struct Item {
     ReplicationId copied_id;
     Action action;
 } Item;
+
+static inline void item_skip(Item *item, Slice reason) {
+    item->source.presence = KEY_SKIPPED;
+    item->skip_reason = reason;
+}
 
 typedef struct Batch {
     Arena *arena;

@@ -160,6 +160,7 @@ static int run(CopyCommand *command) {
     (void)nats_CloseAndWait(SIDE_CLOSE_MS);
     key_set_clear(&copy->pending);
     key_set_clear(&copy->suspects);
+    key_set_clear(&copy->with_groups);
     map_done_with_values(&copy->skipped);
     buf_done(&copy->origin);
     buf_done(&copy->doubtful_origin);

@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "admin/redis/copy_large.h"
+#include "admin/redis/redis_pages.h"
 #include "base/mem.h"
 #include "proto/redis/redis_key.h"
 
@@ -73,8 +75,7 @@ static void fill_batch(Copy *copy) {
         if (kv_key.len <= copy->target.key_bytes_max) {
             item->kv_key = arena_copy(batch->arena, buf_slice(&kv_key));
         } else {
-            item->source.presence = KEY_SKIPPED;
-            item->skip_reason = LIT("its name is too long for a subject");
+            item_skip(item, LIT("its name is too long for a subject"));
         }
     }
     buf_done(&kv_key);
@@ -88,16 +89,23 @@ static const char *difference(const Item *item) {
         return target->presence == KEY_PRESENT ? "only the bucket has it" : NULL;
     if (target->presence != KEY_PRESENT)
         return "the bucket does not have it";
-    if (!slice_equal(source->value, target->value))
+    if (item->is_large ? !item->has_same_elements : !slice_equal(source->value, target->value))
         return "the bucket has another value";
-    if (target->expires_ms < source->expires_ms - EXPIRY_TOLERANCE_MS ||
-        target->expires_ms - EXPIRY_TOLERANCE_MS > source->expires_ms)
+    if (!slice_equal(source->type, target->type))
+        return target->type.len ? "the bucket has another type" : "the bucket lacks its type";
+    const int64_t tolerance_ms = item->has_exact_expiry ? 0 : EXPIRY_TOLERANCE_MS;
+    if (!source->expires_ms != !target->expires_ms ||
+        target->expires_ms < source->expires_ms - tolerance_ms ||
+        target->expires_ms - tolerance_ms > source->expires_ms)
         return "the bucket has another expiry";
     return item->is_cut_short ? "the bucket's TTL ends it early" : NULL;
 }
 
 /* The copy of a key that is skipped now would be out of date, so it goes too. */
 static Action action_for(const Copy *copy, const Item *item) {
+    /* A copy may have died between its rename and the put of its headers. */
+    if (item->is_large && item->source.presence == KEY_PRESENT && !item->copied_from.len)
+        return ACTION_PUT;
     if (item->source.presence == KEY_CHANGING || !difference(item))
         return ACTION_NONE;
     if (item->source.presence == KEY_PRESENT)
@@ -128,9 +136,9 @@ static void note_expiry(Copy *copy, const Item *item) {
     if (item->source.presence != KEY_PRESENT || !item->source.expires_ms)
         return;
     if (!copy->has_expiring_keys && !copy->target.max_age_ns && !copy->target.ttl_ns)
-        puts("Keys expire in Redis, but the bucket has no TTL. Their copies expire too, until an "
-             "application replaces them with a plain put: then they stay for ever. Copy with --ttl "
-             "DURATION, or give each write a TTL.");
+        puts("Keys expire in Redis, and the bucket has no TTL. Their copies expire too, so Redis "
+             "clients need nothing more. A plain put by a NATS client makes a key stay for ever: "
+             "for those, copy with --ttl DURATION, or give each write a TTL.");
     copy->has_expiring_keys = true;
     if (item->action == ACTION_PUT && target_drops_expiry(&copy->target, item))
         say("copied without expiry", item->key,
@@ -140,6 +148,8 @@ static void note_expiry(Copy *copy, const Item *item) {
 static void count(Copy *copy, const Item *item) {
     track_skipped(copy, item);
     note_expiry(copy, item);
+    if (item->has_groups && key_set_add(&copy->with_groups, item->key))
+        say("left out the consumer groups of", item->key, LIT("the Redis port has none"));
     if (item->action == ACTION_PUT) {
         copy->counts.written++;
         if (item->target.presence == KEY_PRESENT && !copy_owns(copy, item))
@@ -162,20 +172,16 @@ static void count(Copy *copy, const Item *item) {
     }
 }
 
-static Outcome run_batch(Copy *copy) {
+/* generation is that of the shards before the items were read. */
+static Outcome write_changes(Copy *copy, Batch *batch, uint64_t generation, bool are_large) {
     Shards *shards = &copy->shards;
-    Batch *batch = &copy->batch;
-    const uint64_t generation = shards->generation;
     bool has_delete = false;
 
-    if (!shards_read(shards, batch, copy->target.value_bytes_max))
-        return copy_disconnect(copy);
-    const Outcome outcome = target_read(&copy->target, batch);
-    if (outcome != OUTCOME_DONE || copy->mode == MODE_VERIFY)
-        return outcome;
-    for (size_t i = 0; i < batch->len; i++) {
-        batch->items[i].action = action_for(copy, &batch->items[i]);
-        has_delete |= batch->items[i].action == ACTION_DELETE;
+    if (copy->mode == MODE_VERIFY)
+        return OUTCOME_DONE;
+    for (Item *item = batch->items; item < batch->items + batch->len; item++) {
+        item->action = item->is_large == are_large ? action_for(copy, item) : ACTION_NONE;
+        has_delete |= item->action == ACTION_DELETE;
     }
     /* A key counts as deleted only if Redis can still be trusted after the read. */
     if (has_delete && !shards_check(shards))
@@ -185,6 +191,53 @@ static Outcome run_batch(Copy *copy) {
         return OUTCOME_AGAIN;
     }
     return target_write(&copy->target, batch);
+}
+
+static bool read_small_streams(Copy *copy) {
+    Batch *batch = &copy->batch;
+
+    for (Item *item = batch->items; item < batch->items + batch->len; item++)
+        if (item->is_large && item->type == COLLECTION_STREAM &&
+            !pages_read_small_stream(
+                &copy->shards.at[shards_index_of(&copy->shards, item->key)].source, item,
+                batch->arena, copy->target.value_bytes_max))
+            return false;
+    return true;
+}
+
+static Outcome run_large(Copy *copy, Item *item, uint64_t generation) {
+    Batch *large = &copy->large;
+
+    large->arena = copy->batch.arena;
+    large->len = 1;
+    large->items[0] = (Item){.key = item->key,
+                             .kv_key = item->kv_key,
+                             .source = {KEY_PRESENT, .type = item->source.type},
+                             .source_id = item->source_id,
+                             .type = item->type,
+                             .is_large = true};
+    Outcome outcome = copy_large_key(copy, large);
+    if (outcome == OUTCOME_DONE)
+        outcome = write_changes(copy, large, generation, true);
+    *item = large->items[0];
+    return outcome;
+}
+
+/* The large keys come last, as the TTLs of the others count from their reading. */
+static Outcome run_batch(Copy *copy) {
+    Batch *batch = &copy->batch;
+    const uint64_t generation = copy->shards.generation;
+
+    if (!shards_read(&copy->shards, batch, copy->target.value_bytes_max) ||
+        !read_small_streams(copy))
+        return copy_disconnect(copy);
+    Outcome outcome = target_read(&copy->target, batch);
+    if (outcome == OUTCOME_DONE)
+        outcome = write_changes(copy, batch, generation, false);
+    for (size_t i = 0; outcome == OUTCOME_DONE && i < batch->len; i++)
+        if (batch->items[i].is_large)
+            outcome = run_large(copy, &batch->items[i], generation);
+    return outcome;
 }
 
 Outcome copy_some_keys(Copy *copy) {

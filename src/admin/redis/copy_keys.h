@@ -29,9 +29,12 @@ typedef struct Copy {
     Map skipped; /* keys that cannot be copied at present; each value is its key's bytes */
     /* The source of a key that Redis lacks, and that may be this Redis under another address. */
     Buf doubtful_origin;
+    KeySet with_groups; /* These streams have been named for their consumer groups. */
     bool has_expiring_keys;
+    bool is_listening; /* It still takes the changes that Redis reports. */
     CopyCounts counts;
     Batch batch;
+    Batch large; /* It has one large key of the batch at a time. */
 } Copy;
 
 /* Adds key to the pending ones if it matches the pattern. An OnKey. */

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "admin/redis/kv_collections.h"
 #include "proto/redis/redis_key.h"
 
 void listing_reset(Listing *listing) {
@@ -28,6 +29,8 @@ static Outcome read_page(Listing *listing, Copy *copy, void (*on_foreign)(Copy *
         if (!redis_key_decode(&key, kv_key)) {
             if (on_foreign && redis_key_matches(copy->pattern, kv_key))
                 on_foreign(copy, kv_key);
+        } else if (slice_starts_with(buf_slice(&key), LIT(TEMPORARY_PREFIX))) {
+            listing->listed--; /* Another copy fills it, or it is about to expire. */
         } else if (redis_key_matches(copy->pattern, buf_slice(&key))) {
             page->items[count++] =
                 (Item){.key = arena_copy(page->arena, buf_slice(&key)), .kv_key = kv_key};

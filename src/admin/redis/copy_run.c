@@ -397,6 +397,7 @@ static bool run_to_end(Run *run, const AtomicCount *stops) {
             listening = STOPPING;
             puts("Finishing what is pending. Another signal ends the copy at once.");
         }
+        run->copy->is_listening = listening == LISTENING;
         Outcome outcome = reconnect(run);
         if (outcome == OUTCOME_DONE)
             outcome = listen_to_changes(run, &listening);
@@ -478,7 +479,8 @@ static int say_result(Copy *copy) {
     printf("Done: ");
     say_counts(copy);
     const bool is_equal = !copy->counts.different && !copy->skipped.len &&
-                          !copy->doubtful_origin.len && !copy->shards.evicted;
+                          !copy->doubtful_origin.len && !copy->shards.evicted &&
+                          !key_set_len(&copy->with_groups);
     return is_equal ? EXIT_EQUAL : EXIT_DIFFERENT;
 }
 

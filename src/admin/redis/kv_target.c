@@ -7,9 +7,12 @@
 #include "io/clock.h"
 #include "proto/bucket.h"
 
-#define COPIED_FROM   "HW-Copied-From"
-#define COPIED_ID     "HW-Copied-Id"
-#define COPIED_EXPIRY "HW-Copied-Expiry"
+#define COPIED_FROM    "HW-Copied-From"
+#define COPIED_ID      "HW-Copied-Id"
+#define COPIED_LAST_ID "HW-Copied-Last-Id"
+#define TYPE           "HW-Type"
+#define TREE           "HW-Tree"
+#define EXPIRES        "HW-Expires"
 
 enum {
     IN_FLIGHT_BYTES_MAX = 2 * 1024 * 1024, /* a ping waits behind them */
@@ -27,7 +30,6 @@ enum {
     CODE_NO_CLUSTER = 10074,
     CODE_WRONG_SEQUENCE_IN_FLIGHT = 10164,
     CODE_TTL_DISABLED = 10166,
-    CODE_TOO_MANY_REQUESTS = 10167,
     CODE_TOO_MANY_LEASES = 19111,
 };
 
@@ -151,6 +153,7 @@ void target_close(Target *target) {
     admin_close(&target->admin);
     buf_done(&target->subject);
     buf_done(&target->reply);
+    buf_done(&target->refusal);
 }
 
 /* ---- expiries ---- */
@@ -189,11 +192,12 @@ typedef struct Exchange {
     Outcome (*take)(Target *target, Batch *batch, Item *item, natsMsg *reply);
 } Exchange;
 
-static Outcome outcome_of(Target *target, natsStatus status) {
+Outcome target_outcome_of(Target *target, natsStatus status) {
     const char *last = NULL;
 
     /* The server does not answer what it does not permit. */
-    if (natsConnection_GetLastError(target->admin.side.connection, &last) == NATS_NOT_PERMITTED) {
+    if (natsConnection_GetLastError(target->admin.side.connection, &last) == NATS_NOT_PERMITTED &&
+        !slice_equal(slice_of_text(last), buf_slice(&target->refusal))) {
         side_fail(&target->admin.side, "%s", last);
         return OUTCOME_FAILED;
     }
@@ -209,7 +213,7 @@ static Outcome receive(Target *target, Batch *batch, const Exchange *exchange, u
     const natsStatus status = natsSubscription_NextMsg(&reply, target->replies, SIDE_ANSWER_MS);
 
     if (status != NATS_OK)
-        return outcome_of(target, status);
+        return target_outcome_of(target, status);
     const Slice subject = slice_of_text(natsMsg_GetSubject(reply));
     Outcome outcome = OUTCOME_DONE;
     if (slice_parse_u64(slice_from_at(subject, strlen(target->inbox) + 1), &number) == OK &&
@@ -238,7 +242,7 @@ static Outcome run_exchange(Target *target, Batch *batch, const Exchange *exchan
                        (unsigned long long)(first + next - 1));
             const natsStatus status = exchange->send(target, item);
             if (status != NATS_OK)
-                return outcome_of(target, status);
+                return target_outcome_of(target, status);
             is_open[next - 1] = true;
             open++;
             bytes += item->source.value.len;
@@ -297,8 +301,7 @@ static void take_expiry(const Target *target, Item *item, natsMsg *reply) {
     const bool expires = is_exempt ? header_of(reply, "HW-Lease").len : ttl.len;
     int64_t ttl_s;
 
-    if (ttl.len &&
-        slice_parse_i64(header_of(reply, COPIED_EXPIRY), &item->target.expires_ms) != OK && expires)
+    if (slice_parse_i64(header_of(reply, EXPIRES), &item->target.expires_ms) != OK && expires)
         item->target.expires_ms = 1; /* at a time that the clock of Redis has no part in */
     if (slice_parse_i64(ttl, &ttl_s) != OK)
         ttl_s = 0;
@@ -318,7 +321,12 @@ static Outcome take_value(Target *target, Batch *batch, Item *item, natsMsg *rep
     }
     if (header_of(reply, KV_OPERATION).len || header_of(reply, "Nats-Marker-Reason").len)
         return OUTCOME_DONE;
-    item->target = (Held){.presence = KEY_PRESENT, .value = arena_copy(batch->arena, value)};
+    item->target = (Held){.presence = KEY_PRESENT,
+                          .value = arena_copy(batch->arena, value),
+                          .type = arena_copy(batch->arena, header_of(reply, TYPE)),
+                          .tree = arena_copy(batch->arena, header_of(reply, TREE))};
+    if (!entry_id_parse(header_of(reply, COPIED_LAST_ID), &item->copied_last_id))
+        item->copied_last_id = (EntryId){0};
     item->copied_from = arena_copy(batch->arena, header_of(reply, COPIED_FROM));
     item->copied_id = replication_id_from(header_of(reply, COPIED_ID));
     take_expiry(target, item, reply);
@@ -348,16 +356,43 @@ static natsStatus mark_ttl(const Target *target, int64_t ttl_s, natsMsg *message
     return natsMsgHeader_Set(message, "HW-Lease", lease);
 }
 
+/* An empty text sets no header. */
+static natsStatus set_text(natsMsg *message, const char *name, Slice text) {
+    Buf copy = {0};
+
+    buf_append(&copy, text);
+    const natsStatus status =
+        text.len ? natsMsgHeader_Set(message, name, buf_text(&copy)) : NATS_OK;
+    buf_done(&copy);
+    return status;
+}
+
+static natsStatus mark_collection(const Item *item, natsMsg *message) {
+    natsStatus status = set_text(message, TYPE, item->source.type);
+    Buf last_id = {0};
+
+    if (item->is_large && item->type == COLLECTION_STREAM)
+        entry_id_write(&last_id, item->summary.last_id);
+    if (status == NATS_OK)
+        status = set_text(message, TREE, item->source.tree);
+    if (status == NATS_OK)
+        status = set_text(message, COPIED_LAST_ID, buf_slice(&last_id));
+    buf_done(&last_id);
+    return status;
+}
+
 static natsStatus mark_put(const Target *target, const Item *item, natsMsg *message) {
     natsStatus status = natsMsgHeader_Set(message, COPIED_FROM, target->origin);
 
     if (status == NATS_OK && item->source_id.text[0])
         status = natsMsgHeader_Set(message, COPIED_ID, item->source_id.text);
     if (status == NATS_OK)
+        status = mark_collection(item, message);
+    if (status == NATS_OK)
         status = mark_ttl(target, ttl_s_of(item), message);
     if (status != NATS_OK || item->source.expires_ms == 0)
         return status;
-    status = set_number(message, COPIED_EXPIRY, (uint64_t)item->source.expires_ms);
+    status = set_number(message, EXPIRES, (uint64_t)item->source.expires_ms);
     if (status == NATS_OK && target->history != 1) /* else an older value would outlive it */
         status = natsMsgHeader_Set(message, "Nats-Rollup", "sub");
     return status;
@@ -429,7 +464,7 @@ Outcome target_write(Target *target, Batch *batch) {
 
 static Outcome outcome_of_call(Target *target) {
     if (target->admin.side.code == 0)
-        return outcome_of(target, NATS_TIMEOUT);
+        return target_outcome_of(target, NATS_TIMEOUT);
     return target->admin.side.code == CODE_UNAVAILABLE ? OUTCOME_AGAIN : OUTCOME_FAILED;
 }
 
@@ -449,7 +484,9 @@ Outcome target_apply_ttl(Target *target) {
 
 Outcome target_list(Target *target, Buf *after, Batch *out_batch) {
     const size_t prefix_len = strlen(KV_SUBJECT_PREFIX ".") + strlen(target->bucket);
-    json_t *body = json_pack("{s:i}", "limit", BATCH_KEYS_MAX);
+    /* The filter leaves out the pages of large collections. */
+    json_t *body = json_pack("{s:i, s:s++}", "limit", BATCH_KEYS_MAX, "filter", KV_SUBJECT_PREFIX,
+                             target->bucket, ".>");
 
     if (after->len)
         json_object_set_new(body, "after", json_string(buf_text(after)));

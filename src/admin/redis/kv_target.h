@@ -1,6 +1,6 @@
 /* Target: the key-value bucket that Redis is copied to. Each value that the copy writes has the
- * header HW-Copied-From, HW-Copied-Id if Redis tells its replication ID, and HW-Copied-Expiry if it
- * expires.
+ * header HW-Copied-From, HW-Copied-Id if Redis tells its replication ID, and HW-Copied-Last-Id if
+ * it is a large stream. Its other headers are those of the Redis port (redis/key_message.h).
  *
  * A bucket's TTL also limits the TTL of each key. So a value that is to last longer is exempted
  * with "Nats-TTL: never", and a lease ends it if it has an expiry. */
@@ -14,6 +14,8 @@ typedef enum Outcome {
     OUTCOME_AGAIN, /* a server or a leader is away; the side has the reason */
     OUTCOME_FAILED,
 } Outcome;
+
+enum { CODE_TOO_MANY_REQUESTS = 10167 };
 
 typedef struct Target {
     Admin admin;
@@ -29,6 +31,7 @@ typedef struct Target {
     natsSubscription *replies;
     uint64_t last_request;
     Buf subject, reply;
+    Buf refusal; /* Unless it is empty, it says why this user gets no answers from HW.REDIS. */
 } Target;
 
 /* It sets ttl_ns on the bucket only if no value would expire earlier by that. */
@@ -42,6 +45,9 @@ Outcome target_apply_ttl(Target *target);
 bool target_can_exempt(const Target *target);
 /* Whether the item would need a longer lease than there is, and is written without one. */
 bool target_drops_expiry(const Target *target, const Item *item);
+
+/* This describes a request that has failed so. */
+Outcome target_outcome_of(Target *target, natsStatus status);
 
 /* Sets target, revision, copied_from and copied_id of each item. It sees all acknowledged writes.
  */

@@ -7,7 +7,7 @@
 
 #include "admin/redis/redis_slots.h"
 #include "admin/redis/redis_url.h"
-#include "admin/redis/redis_value.h"
+#include "proto/redis/collection_json.h"
 #include "proto/redis/redis_key.h"
 
 static void keys_are_encoded_as_documented(void **state) {
@@ -91,18 +91,18 @@ static void urls_are_read_or_refused(void **state) {
     arena_free(arena);
 }
 
-static void collections_are_sorted_and_keep_their_bytes(void **state) {
-    Slice hash[] = {LIT("b"), LIT("\xff"), LIT("a"), LIT("\"\0")};
-    Slice binary[] = {LIT("\xff"), LIT("1"), LIT("a"), LIT("2")};
-    Slice set[] = {LIT("b"), LIT("ab"), LIT("a")};
+static void collections_keep_their_bytes(void **state) {
+    const Element hash[] = {{LIT("a"), LIT("\"\0")}, {LIT("b"), LIT("\xff")}};
+    const Element binary[] = {{LIT("a"), LIT("2")}, {LIT("\xff"), LIT("1")}};
+    const Element scores[] = {{LIT("a"), LIT("0.10000000000000001")}};
     Buf out = {0};
 
-    redis_write_hash(&out, hash, 4);
-    redis_write_hash(&out, binary, 4);
-    redis_write_set(&out, set, 3);
+    collection_json_write(&out, COLLECTION_HASH, hash, 2, (EntryId){0});
+    collection_json_write(&out, COLLECTION_HASH, binary, 2, (EntryId){0});
+    collection_json_write_pairs(&out, scores, 1);
     assert_string_equal(buf_text(&out), "{\"a\":\"\\\"\\u0000\",\"b\":{\"base64\":\"/w==\"}}"
                                         "[[\"a\",\"2\"],[{\"base64\":\"/w==\"},\"1\"]]"
-                                        "[\"a\",\"ab\",\"b\"]");
+                                        "[[\"a\",\"0.10000000000000001\"]]");
     buf_done(&out);
 }
 
@@ -148,7 +148,7 @@ int main(void) {
         cmocka_unit_test(each_key_has_one_kv_key_and_the_reverse),
         cmocka_unit_test(patterns_match_as_in_redis),
         cmocka_unit_test(urls_are_read_or_refused),
-        cmocka_unit_test(collections_are_sorted_and_keep_their_bytes),
+        cmocka_unit_test(collections_keep_their_bytes),
         cmocka_unit_test(nodes_are_sorted_by_slot),
         cmocka_unit_test(a_map_needs_one_working_primary_for_each_slot),
     };

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "io/clock.h"
 #include "proto/redis/redis_key.h"
+#include "proto/redis/resp_write.h"
 #include "proto/url.h"
 
 enum { CONNECT_S = 10, SILENCE_S = 30, READ_BYTES = 64 * 1024 };
@@ -165,13 +166,14 @@ void redis_send(RedisLink *link, const char *format, ...) {
     redisFreeCommand(command);
 }
 
+void redis_write_words(Buf *out, const Slice *words, size_t count) {
+    resp_write_array((RespOut){out}, count);
+    for (size_t i = 0; i < count; i++)
+        resp_write_bulk((RespOut){out}, words[i]);
+}
+
 void redis_send_words(RedisLink *link, const Slice *words, size_t count) {
-    buf_printf(&link->output, "*%zu\r\n", count);
-    for (size_t i = 0; i < count; i++) {
-        buf_printf(&link->output, "$%zu\r\n", words[i].len);
-        buf_append(&link->output, words[i]);
-        buf_append_lit(&link->output, "\r\n");
-    }
+    redis_write_words(&link->output, words, count);
 }
 
 static bool fail_as_lost(RedisLink *link) {

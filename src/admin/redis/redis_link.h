@@ -29,6 +29,11 @@ void redis_close(RedisLink *link);
 /* Queues a command, which the next read sends. format: as for redisCommand. */
 void redis_send(RedisLink *link, const char *format, ...);
 void redis_send_words(RedisLink *link, const Slice *words, size_t count);
+/* This appends a command to out, which may be a link's output. */
+void redis_write_words(Buf *out, const Slice *words, size_t count);
+#define REDIS_WRITE(out, ...)                                                                      \
+    redis_write_words(out, (const Slice[]){__VA_ARGS__},                                           \
+                      sizeof((const Slice[]){__VA_ARGS__}) / sizeof(Slice))
 /* The caller owns the reply, which may be an error. NULL: the link has failed. */
 redisReply *redis_read(RedisLink *link);
 /* This works like redis_read for a reply that must have that type. The error's text names `what`,

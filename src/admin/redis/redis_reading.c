@@ -1,27 +1,28 @@
 #include "admin/redis/redis_reading.h"
 
 #include <stdckdint.h>
+#include <stdlib.h>
 
-#include "admin/redis/redis_value.h"
 #include "base/mem.h"
 #include "proto/redis/redis_key.h"
 
 typedef struct RedisType {
     const char *name, *measure, *read;
-    const char *scan; /* NULL: a string, or a list, which is read by ranges */
-    size_t bytes_min; /* of the value, for each unit that `measure` counts */
-    void (*write)(Buf *out, Slice *items, size_t count); /* NULL: a string */
+    const char *scan;          /* NULL: a string, or a list, which is read by ranges */
+    size_t bytes_min;          /* of the value, for each unit that `measure` counts */
+    CollectionType collection; /* COLLECTION_TYPES: a string */
 } RedisType;
 
 static const RedisType TYPES[] = {
-    {"string", "STRLEN %b", "GET %b", NULL, 1, NULL},
-    {"hash", "HLEN %b", "HGETALL %b", "HSCAN", 6, redis_write_hash},
-    {"list", "LLEN %b", "LRANGE %b 0 -1", NULL, 3, redis_write_list},
-    {"set", "SCARD %b", "SMEMBERS %b", "SSCAN", 3, redis_write_set},
-    {"zset", "ZCARD %b", "ZRANGE %b 0 -1 WITHSCORES", "ZSCAN", 9, redis_write_sorted_set},
+    {"string", "STRLEN %b", "GET %b", NULL, 1, COLLECTION_TYPES},
+    {"hash", "HLEN %b", "HGETALL %b", "HSCAN", 6, COLLECTION_HASH},
+    {"list", "LLEN %b", "LRANGE %b 0 -1", NULL, 3, COLLECTION_LIST},
+    {"set", "SCARD %b", "SMEMBERS %b", "SSCAN", 3, COLLECTION_SET},
+    {"zset", "ZCARD %b", "ZRANGE %b 0 -1 WITHSCORES", "ZSCAN", 9, COLLECTION_ZSET},
+    {"stream", .collection = COLLECTION_STREAM},
 };
 
-enum { PTTL_NEVER = -1, PTTL_ABSENT = -2 };
+enum { PTTL_ABSENT = -2 };
 
 enum {
     /* The window bounds the replies that are asked for at a time. A larger value is asked for
@@ -58,7 +59,16 @@ static void skip(Reading *reading, size_t at) {
     settle(reading, at, KEY_SKIPPED);
 }
 
-static void skip_as_large(Reading *reading, size_t at) {
+static bool is_collection(const Reading *reading, size_t at) {
+    return reading->types[at] && reading->types[at]->collection != COLLECTION_TYPES;
+}
+
+static void settle_as_large(Reading *reading, size_t at) {
+    if (is_collection(reading, at)) {
+        reading->batch->items[at].is_large = true;
+        settle(reading, at, KEY_PRESENT);
+        return;
+    }
     buf_clear(&reading->text);
     buf_printf(&reading->text, "its value is larger than the %zu bytes that the bucket takes",
                reading->value_bytes_max);
@@ -92,7 +102,15 @@ static void take_type(Reading *reading, size_t at, Slice name) {
     for (size_t i = 0; i < sizeof TYPES / sizeof TYPES[0]; i++)
         if (slice_equal(name, slice_of_text(TYPES[i].name)))
             reading->types[at] = &TYPES[i];
-    if (reading->types[at] || slice_equal(name, LIT("none")))
+    if (is_collection(reading, at)) {
+        Item *item = &reading->batch->items[at];
+        item->type = reading->types[at]->collection;
+        item->source.type = COLLECTION_TYPE_NAMES[item->type];
+        if (item->type == COLLECTION_STREAM)
+            settle_as_large(reading, at);
+        return;
+    }
+    if (reading->types[at])
         return;
     buf_clear(&reading->text);
     buf_append_lit(&reading->text, "a bucket has no values of the type ");
@@ -119,7 +137,7 @@ static bool read_types(Reading *reading) {
 
 /* ---- sizes ---- */
 
-/* Reading a huge collection would stall Redis, only for it to be skipped. */
+/* Reading a huge collection at once would stall Redis. */
 static bool read_lengths(Reading *reading) {
     const Batch *batch = reading->batch;
 
@@ -136,13 +154,9 @@ static bool read_lengths(Reading *reading) {
             continue;
         reading->bytes[i] = reading->lengths[i] = (uint64_t)reply->integer;
         if (reading->lengths[i] > reading->value_bytes_max / type->bytes_min)
-            skip_as_large(reading, i);
+            settle_as_large(reading, i);
     }
     return true;
-}
-
-static bool is_collection(const Reading *reading, size_t at) {
-    return reading->types[at] && reading->types[at]->write;
 }
 
 static bool read_memory_usage(Reading *reading) {
@@ -159,9 +173,15 @@ static bool read_memory_usage(Reading *reading) {
         if (!reply)
             return false;
         reading->bytes[i] = reply->type == REDIS_REPLY_INTEGER ? (uint64_t)reply->integer : 0;
-        if (reading->bytes[i] >
-            2 * reading->value_bytes_max + (reading->lengths[i] + 1) * MEMBER_OVERHEAD_BYTES_MAX)
-            skip_as_large(reading, i);
+        const uint64_t length = reading->lengths[i], limit = 2 * reading->value_bytes_max;
+        const uint64_t overhead = (length + 1) * MEMBER_OVERHEAD_BYTES_MAX;
+        if (length && reading->bytes[i] > length * limit + overhead) {
+            buf_clear(&reading->text);
+            buf_append_lit(&reading->text, "one of its elements is too large");
+            skip(reading, i);
+        } else if (reading->bytes[i] > limit + overhead) {
+            settle_as_large(reading, i);
+        }
     }
     return true;
 }
@@ -190,7 +210,7 @@ static bool measure_page(Reading *reading, size_t at, uint64_t count, uint64_t *
     for (size_t i = 0; i < members->elements; i++)
         reading->bytes[at] += members->element[i]->len;
     if (reading->bytes[at] > reading->value_bytes_max)
-        skip_as_large(reading, at);
+        settle_as_large(reading, at);
     return true;
 }
 
@@ -214,57 +234,117 @@ static bool measure_by_pages(Reading *reading) {
 
 /* ---- values ---- */
 
+static int compare_names(const void *a, const void *b) {
+    return slice_compare(((const Element *)a)->name, ((const Element *)b)->name);
+}
+
+/* This writes the same bytes for the same content, and leaves scores as Redis has printed them. */
+static void write_json(Buf *out, CollectionType type, const redisReply *reply) {
+    const size_t width = walk_width(type), count = reply->elements / width;
+    Element *elements = mem_alloc(reply->elements * sizeof *elements);
+
+    for (size_t i = 0; i < count; i++)
+        elements[i] = (Element){reply_text(reply->element[i * width]),
+                                reply_text(reply->element[i * width + width - 1])};
+    if (type == COLLECTION_HASH || type == COLLECTION_SET)
+        qsort(elements, count, sizeof *elements, compare_names);
+    if (type == COLLECTION_ZSET)
+        collection_json_write_pairs(out, elements, count);
+    else
+        collection_json_write(out, type, elements, count, (EntryId){0});
+    mem_free(elements);
+}
+
 static void take_value(Reading *reading, size_t at, const redisReply *reply) {
-    const RedisType *type = reading->types[at];
     Slice value = reply_text(reply);
 
-    if (type->write ? reply->elements == 0 : reply->type == REDIS_REPLY_NIL) {
+    if (is_collection(reading, at) ? reply->elements == 0 : reply->type == REDIS_REPLY_NIL) {
         settle(reading, at, KEY_CHANGING);
         return;
     }
-    if (type->write) {
-        Slice *items = mem_alloc(reply->elements * sizeof *items);
-        for (size_t i = 0; i < reply->elements; i++)
-            items[i] = reply_text(reply->element[i]);
+    if (is_collection(reading, at)) {
         buf_clear(&reading->text);
-        type->write(&reading->text, items, reply->elements);
-        mem_free(items);
+        write_json(&reading->text, reading->types[at]->collection, reply);
         value = buf_slice(&reading->text);
     }
     if (value.len > reading->value_bytes_max) {
-        skip_as_large(reading, at);
+        settle_as_large(reading, at);
         return;
     }
     reading->batch->items[at].source.value = arena_copy(reading->batch->arena, value);
     settle(reading, at, KEY_PRESENT);
 }
 
-static bool read_time(Reading *reading) {
-    redisReply *reply = redis_read_as(reading->link, REDIS_REPLY_ARRAY, "TIME");
+static bool read_time(RedisLink *link, int64_t *out_ms) {
+    redisReply *reply = redis_read_as(link, REDIS_REPLY_ARRAY, "TIME");
     uint64_t seconds, microseconds;
 
     if (!reply)
         return false;
     if (reply->elements != 2 || slice_parse_u64(reply_text(reply->element[0]), &seconds) != OK ||
         slice_parse_u64(reply_text(reply->element[1]), &microseconds) != OK)
-        return redis_reject(reading->link, reply, "TIME");
-    reading->read_ms = (int64_t)(seconds * 1000 + microseconds / 1000);
+        return redis_reject(link, reply, "TIME");
+    *out_ms = (int64_t)(seconds * 1000 + microseconds / 1000);
     freeReplyObject(reply);
     return true;
 }
 
+/* False means that the key has gone. */
+static bool take_ttl(Item *item, int64_t now_ms, int64_t ttl_ms) {
+    item->source.expires_ms = 0;
+    if (ttl_ms >= 0 && ckd_add(&item->source.expires_ms, now_ms, ttl_ms))
+        item->source.expires_ms = INT64_MAX;
+    return ttl_ms != PTTL_ABSENT;
+}
+
 static bool read_expiry(Reading *reading, size_t at) {
-    Held *held = &reading->batch->items[at].source;
     OWNED_REPLY *reply = NULL;
 
     if (!read_about(reading, at, "PTTL", &reply))
         return false;
-    if (reply && reply->integer == PTTL_ABSENT)
+    if (reply && !take_ttl(&reading->batch->items[at], reading->read_ms, reply->integer))
         settle(reading, at, KEY_CHANGING);
-    else if (reply && reply->integer != PTTL_NEVER &&
-             ckd_add(&held->expires_ms, reading->read_ms, reply->integer))
-        held->expires_ms = INT64_MAX;
     return true;
+}
+
+static bool expires(const Item *item) {
+    return item->source.presence == KEY_PRESENT && item->source.expires_ms;
+}
+
+/* TIME and PTTL together are off by the time between them. Since 7.0, Redis tells the time itself.
+ */
+static bool read_exact_expiries(Source *source, Item *items, size_t count) {
+    if (source->lacks_expire_time)
+        return true;
+    for (const Item *item = items; item < items + count; item++)
+        if (expires(item))
+            REDIS_WRITE(&source->link.output, LIT("PEXPIRETIME"), item->key);
+    for (Item *item = items; item < items + count; item++) {
+        if (!expires(item))
+            continue;
+        OWNED_REPLY *reply = redis_read_optional(&source->link, "PEXPIRETIME");
+        if (!reply)
+            return false;
+        item->has_exact_expiry = reply->type == REDIS_REPLY_INTEGER;
+        if (!item->has_exact_expiry)
+            source->lacks_expire_time = true;
+        else if (reply->integer > 0)
+            item->source.expires_ms = reply->integer;
+        else
+            item->source.presence = KEY_CHANGING;
+    }
+    return true;
+}
+
+bool reading_read_expiry(Source *source, Item *item) {
+    redis_send(&source->link, "TIME");
+    REDIS_WRITE(&source->link.output, LIT("PTTL"), item->key);
+    if (!read_time(&source->link, &item->read_ms))
+        return false;
+    OWNED_REPLY *ttl = redis_read_as(&source->link, REDIS_REPLY_INTEGER, "PTTL");
+    if (ttl && !take_ttl(item, item->read_ms, ttl->integer))
+        item->source.presence = KEY_CHANGING;
+    return ttl && read_exact_expiries(source, item, 1);
 }
 
 static void ask_for_field_expiries(RedisLink *link, Slice key, const redisReply *hash) {
@@ -283,33 +363,37 @@ static void ask_for_field_expiries(RedisLink *link, Slice key, const redisReply 
 }
 
 /* A field would outlive its expiry in the bucket, so such a hash is skipped. */
-static bool read_field_expiries(Reading *reading, size_t at) {
-    redisReply *reply = redis_read(reading->link);
+static bool read_field_expiries(Source *source, Item *item) {
+    redisReply *reply = redis_read(&source->link);
     bool has_expiry = false;
 
     if (!reply)
         return false;
     if (slice_starts_with(reply_text(reply), LIT("ERR unknown command")))
-        reading->source->lacks_field_expiry = true;
+        source->lacks_field_expiry = true;
     else if (slice_starts_with(reply_text(reply), LIT("WRONGTYPE")))
-        settle(reading, at, KEY_CHANGING);
+        item->source.presence = KEY_CHANGING;
     else if (reply->type == REDIS_REPLY_ERROR)
-        return redis_reject(reading->link, reply, "HPTTL");
+        return redis_reject(&source->link, reply, "HPTTL");
     for (size_t i = 0; i < reply->elements; i++)
         has_expiry |= reply->element[i]->integer >= 0;
     freeReplyObject(reply);
-    if (has_expiry) {
-        buf_clear(&reading->text);
-        buf_append_lit(&reading->text, "some of its fields expire, and in a bucket only keys can");
-        skip(reading, at);
-    }
+    if (has_expiry)
+        item_skip(item, LIT("some of its fields expire, and in a bucket only keys can"));
     return true;
+}
+
+bool reading_check_fields(Source *source, Item *item, const redisReply *fields) {
+    if (source->lacks_field_expiry || !fields->elements)
+        return true;
+    ask_for_field_expiries(&source->link, item->key, fields);
+    return read_field_expiries(source, item);
 }
 
 /* The items at those positions. The expiries come first, so that they are close to TIME however
  * long the values take. */
 static bool read_window(Reading *reading, const size_t *positions, size_t count) {
-    const Item *items = reading->batch->items;
+    Item *items = reading->batch->items;
     size_t hashes[BATCH_KEYS_MAX], hash_count = 0;
 
     redis_send(reading->link, "TIME");
@@ -318,7 +402,7 @@ static bool read_window(Reading *reading, const size_t *positions, size_t count)
     for (const size_t *at = positions; at < positions + count; at++)
         redis_send(reading->link, reading->types[*at]->read, items[*at].key.ptr,
                    items[*at].key.len);
-    if (!read_time(reading))
+    if (!read_time(reading->link, &reading->read_ms))
         return false;
     for (const size_t *at = positions; at < positions + count; at++)
         if (!read_expiry(reading, *at))
@@ -331,14 +415,14 @@ static bool read_window(Reading *reading, const size_t *positions, size_t count)
         if (!reply || !type)
             continue;
         take_value(reading, *at, reply);
-        if (type->write == redis_write_hash && items[*at].source.presence == KEY_PRESENT &&
-            !reading->source->lacks_field_expiry) {
+        if (type->collection == COLLECTION_HASH && !items[*at].is_large &&
+            items[*at].source.presence == KEY_PRESENT && !reading->source->lacks_field_expiry) {
             ask_for_field_expiries(reading->link, items[*at].key, reply);
             hashes[hash_count++] = *at;
         }
     }
     for (size_t i = 0; i < hash_count; i++)
-        if (!read_field_expiries(reading, hashes[i]))
+        if (!read_field_expiries(reading->source, &items[hashes[i]]))
             return false;
     return true;
 }
@@ -364,7 +448,7 @@ static bool read_values(Reading *reading) {
 }
 
 /* A quarter of the memory that Redis has left. */
-static size_t window_bytes_for(const RedisStatus *status) {
+size_t reading_window_bytes(const RedisStatus *status) {
     const uint64_t share =
         status->maxmemory > status->used_memory ? (status->maxmemory - status->used_memory) / 4 : 0;
 
@@ -378,10 +462,11 @@ bool reading_run(Source *source, Batch *batch, size_t value_bytes_max) {
                        .link = &source->link,
                        .batch = batch,
                        .value_bytes_max = value_bytes_max,
-                       .window_bytes = window_bytes_for(&source->status)};
+                       .window_bytes = reading_window_bytes(&source->status)};
     const bool is_read = read_types(&reading) && read_lengths(&reading) &&
                          read_memory_usage(&reading) && measure_by_pages(&reading) &&
-                         read_values(&reading);
+                         read_values(&reading) &&
+                         read_exact_expiries(source, batch->items, batch->len);
 
     for (size_t i = 0; i < batch->len; i++) {
         batch->items[i].read_ms = reading.read_ms;

@@ -54,7 +54,7 @@ static bool connect_to_redis(Source *source) {
         !has_all_keys(link, &source->status))
         return false;
     source->generation++;
-    source->lacks_field_expiry = false;
+    source->lacks_field_expiry = source->lacks_expire_time = false;
     redis_send(link, "CLIENT NO-TOUCH ON"); /* since 7.2: reads leave the order of eviction alone */
     OWNED_REPLY *reply = redis_read(link);
     return reply != NULL;

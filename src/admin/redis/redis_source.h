@@ -18,6 +18,7 @@ typedef struct Source {
     /* Rises whenever the data may have been replaced: with a new connection or replication ID. */
     uint64_t generation;
     bool lacks_field_expiry; /* it does not know HPTTL */
+    bool lacks_expire_time;  /* it does not know or permit PEXPIRETIME */
 } Source;
 
 /* Connects, through Sentinel if the URL is that of one, and checks as source_check does. */

@@ -8,6 +8,8 @@
 void api_on_hw_elements(ApiCall *call);
 void api_on_hw_keys(ApiCall *call);
 void api_on_hw_object_get(ApiCall *call);
+void api_on_hw_redis_read(ApiCall *call);
+void api_on_hw_redis_write(ApiCall *call);
 void api_on_hw_touch(ApiCall *call);
 
 /* The caller may do only what a direct get or a publish could do with the stream. */

@@ -4,6 +4,7 @@ jetstream_sources += files(
   'api_elements.c',
   'api_keys.c',
   'api_object.c',
+  'api_redis.c',
   'api_refresh.c',
   'lease.c',
   'object_keys.c',

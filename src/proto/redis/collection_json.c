@@ -133,6 +133,10 @@ void collection_json_write(Buf *out, CollectionType type, const Element *element
     }
 }
 
+void collection_json_write_pairs(Buf *out, const Element *elements, size_t count) {
+    write_array(out, COLLECTION_HASH, elements, count);
+}
+
 /* ---- reading ---- */
 
 typedef struct Reading {

@@ -53,6 +53,9 @@ bool entry_fields_next(Slice *fields, Slice *out_text);
 void collection_json_write(Buf *out, CollectionType type, const Element *elements, size_t count,
                            EntryId last_id);
 
+/* This writes names and values as pairs: a sorted set whose scores are text already. */
+void collection_json_write_pairs(Buf *out, const Element *elements, size_t count);
+
 /* This calls each for the elements, which borrow from json and from arena. False means that json is
  * no such collection, or that each has returned false. It checks neither order nor duplicates. */
 bool collection_json_read(Slice json, CollectionType type, Arena *arena,
