@@ -297,7 +297,8 @@ def scores_are_printed_as_by_Valkey(context):
 @test(servers=(1,))
 def a_small_hash_keeps_its_order_and_commands_name_their_keys_as_in_Valkey(context):
     movable = [["ZUNIONSTORE", "d", 2, "a", "b", "WEIGHTS", 1, 2], ["ZINTER", 1, "a"], ["BLMPOP", 0, 2, "a", "b", "LEFT"],
-               ["XREAD", "COUNT", 1, "STREAMS", "a", "b", 0, 0], ["BLPOP", "a", "b", 0], ["ZRANGESTORE", "d", "a", 0, 1]]  # fmt: skip
+               ["XREAD", "COUNT", 1, "STREAMS", "a", "b", 0, 0], ["BLPOP", "a", "b", 0], ["ZRANGESTORE", "d", "a", 0, 1],
+               ["EVAL", "return 1", 2, "a", "b", "c"], ["EVALSHA_RO", "0" * 40, 1, "a"]]  # fmt: skip
     commands = [
         ["HSET", "h", "z", 1, "a", 2, "m", 3],
         ["HDEL", "h", "a"],
