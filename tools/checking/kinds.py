@@ -18,7 +18,7 @@ from checking.tally import Tally
 
 JOBS = os.cpu_count() or 1
 TOTALS = re.compile(r"^(\d+) passed, (\d+) failed", re.M)
-OUTSIDE_SUITES = ("quick", "suites", "outside")
+OUTSIDE_SUITES = ("quick", "suites", "outside", "redis-py")
 
 
 @dataclass

@@ -547,6 +547,11 @@ def suites(context: Context) -> None:
     _client_suites(context, "suites")
 
 
+def redis_py(context: Context) -> None:
+    """The tests of redis-py, on the Redis port."""
+    _server_step(context, "redis-py", "tests/redis/redis_py_suite.py", "--binary")
+
+
 def asan(context: Context) -> None:
     build = context.builds.asan
     parts = context.asan_parts
@@ -654,7 +659,7 @@ WITH_SERVERS = _by_name(
     *(cluster, blackbox, upgrade, examples),
     *(genuine, oracle, crash, faults, interop, operations, rolling, chaos, lives, search_lives),
     *(s3, redis, asan_servers, console, console_findings, quick, suites, outside, tsan_servers),
-    *(logins, planted, promise_cluster, promise_blackbox, promise_s3),
+    *(redis_py, logins, planted, promise_cluster, promise_blackbox, promise_s3),
 )
 TEST_PROGRAMS = _by_name(unit, sim, releases, asan, tsan, asan_sim)
 COMPUTING = _by_name(
@@ -671,6 +676,6 @@ NEED_NO_MORE_TOOLS = (
 )
 ON_REQUEST = ("genuine", "suites", "search", "search-lives")  # not part of --all
 ONLY_WHEN_LONG = (  # part of --suites
-    *("asan-sim", "tsan-servers"),
+    *("asan-sim", "tsan-servers", "redis-py"),
     *("promise-cluster", "promise-blackbox", "promise-s3"),
 )
