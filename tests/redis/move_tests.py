@@ -11,11 +11,13 @@ import threading
 from pathlib import Path
 
 import redis
+from celery import Celery
 
 from lib.cluster.rig import ask, store
 from lib.paths import ROOT
 from lib.resp.deployments import ACCOUNTS, PASSWORD, USER
-from lib.resp.production import production
+from lib.resp.jobs import RUNNERS, Queue, until_working
+from lib.resp.production import CACHE, production
 from lib.s3.manual import END_JOBS, script_of, text_of
 from lib.s3.redis_copies import command, ends_with, in_background, last_revision, stop, until_said, value_of
 from lib.s3.redis_server import Redis
@@ -255,3 +257,23 @@ def the_move_from_Redis_and_back_runs_as_printed(context):
             new.pexpireat("new:zset", EXPIRES_MS + 1)
             assert "Redis has 16 keys" in run(back)
             assert contents(old.client) == contents(new)
+
+
+@test(servers=(3,), heavy=True)
+def a_Celery_queue_that_copy_redis_has_brought_is_worked_off(context):
+    """The queue is larger than max_payload."""
+    names = {f"plain-{n}" for n in range(40)}
+    with production(context.binary) as cluster, Redis() as old:
+        with Celery(broker=old.url) as producer:
+            for name in sorted(names):
+                producer.send_task("job", (name, "x" * 30_000))
+        words = ["copy-redis", "--from", old.url, "--bucket", CACHE]
+        assert "0 skipped" in cluster.command(*words)
+        assert "0 differ" in cluster.command(*words, "--verify")
+        old.kill()
+        celery = next(runner for runner in RUNNERS if runner.name == "celery")
+        with Queue(cluster, celery, cluster["n1"]) as queue, cluster.client() as client:
+            assert client.call("LLEN", "celery") == len(names)
+            queue.add_worker(cluster["n2"])
+            until_working([queue], lambda queue: queue.events("done").keys() == names)
+            assert client.call("LLEN", "celery") == 0
