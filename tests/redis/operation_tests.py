@@ -80,10 +80,11 @@ def the_monitoring_pages_and_the_dashboard_know_the_port(context):
         server = servers[0]
         client.ok("CLIENT", "SETNAME", "worker")
         assert "not supported" in client.call("PFADD", "k").text
+        assert "unknown subcommand" in client.call("CLIENT", "MAINT_NOTIFICATIONS", "ON").text
         (row,) = (row for row in server.get("/connz")["connections"] if row["type"] == "redis")
         assert row["name"] == "worker" and row["in_bytes"] > 0, row
         port = server.get("/varz")["redis"]
-        wanted = {"port": server.redis_port, "connections": 1, "commands": 3, "refused_commands": 1}
+        wanted = {"port": server.redis_port, "connections": 1, "commands": 4, "refused_commands": 1}
         assert wanted.items() <= port.items(), port
         with urllib.request.urlopen(f"{server.monitor}/metrics", timeout=HANG_S) as page:
             told = set(re.findall(r"^holdwater_redis_\w+", page.read().decode(), re.M))

@@ -242,5 +242,11 @@ void redis_run_client(RedisConnection *connection, RedisArgs args, RespOut out) 
             subcommands[i].run(connection, args, out);
         return;
     }
-    redis_refuse_subcommand(connection, args, out);
+    if (!redis_is_word(args.at[1], "maint_notifications")) {
+        redis_refuse_subcommand(connection, args, out);
+        return;
+    }
+    /* Libraries try this on each connection and go on without it, so it is no refusal to count. */
+    resp_write_error(out, LIT("ERR unknown subcommand 'MAINT_NOTIFICATIONS'. Try CLIENT HELP."));
+    redis_reject(connection, out);
 }
