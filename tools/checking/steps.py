@@ -590,6 +590,7 @@ def _sanitized_servers(
         return
     lines = (ROOT / "tests/sanitized.txt").read_text().splitlines()
     files = [f"--file={name}_tests" for name in s3_files.split()]
+    redis_files = [f"--file={name}_tests" for name in ("port", "oracle", "channel", "rights")]
     part = ["--part", str(_code_checksum() % parts), str(parts)]
 
     def listed(ending: str) -> list[str]:
@@ -599,6 +600,7 @@ def _sanitized_servers(
         ["tests/cluster/run.py", "--jobs=3", *listed("(ours)"), "--ours"],
         ["tests/s3/run.py", "--jobs=2", *listed("(3)"), "--binary"],
         ["tests/s3/run.py", "--jobs=3", "--servers=1", *files, *part, "--binary"],
+        ["tests/redis/run.py", "--jobs=3", *redis_files, *part, "--binary"],
         ["tests/blackbox/run.py", "--jobs=4", "--tolerant", *part, "--binary"],
     ):
         runner(context, step, [PYTHON, *words, binary], SANITIZE)
