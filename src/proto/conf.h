@@ -2,7 +2,8 @@
  *
  *     key = value, key: value, key value, key { map }, [ arrays ], "escaped", 'raw', bare words,
  *     (blocks), 64kb, 1.5, yes/no, 2026-01-02T03:04:05Z, $VARIABLE, # and // comments,
- *     include 'file', include "dir/a*", include? 'file that may be missing'
+ *     include 'file', include "dir/a*", include? 'file that may be missing',
+ *     $VARIABLE? (its item or element is left out if it is unset or empty)
  *
  * Separators are newlines, "," and ";". A variable is looked up in the enclosing maps, then in the
  * environment, whose text is read as a value; where an option wants text, it is text whatever it

@@ -398,6 +398,8 @@ static bool parse_item(Parser *parser, ConfValue *map, Ending ending) {
     const char *value_at = scan->at;
     if (!parse_value(parser, &value))
         return false;
+    if (value == NULL)
+        return parse_item_end(parser, ending);
     value->key = key;
     value->weight += (uint32_t)(key.len / CONF_TEXT_PER_WEIGHT);
     value->file = scan->file;
@@ -515,10 +517,12 @@ static bool parse_elements(Parser *parser, ConfValue *array) {
         ConfValue *value;
         if (!parse_value(parser, &value))
             return false;
-        value->file = scan->file;
-        value->line = line;
-        value->column = column;
-        conf_list_push(array, value);
+        if (value != NULL) {
+            value->file = scan->file;
+            value->line = line;
+            value->column = column;
+            conf_list_push(array, value);
+        }
         if (!check_size(parser, array) || !parse_element_end(parser, &is_last))
             return false;
     }
@@ -602,8 +606,15 @@ static ConfValue *find_variable(Parser *parser, Slice name) {
     return NULL;
 }
 
-static bool resolve_variable(Parser *parser, ConfValue *value) {
+static bool is_empty_text(const ConfValue *value) {
+    Slice text;
+    return conf_text(value, &text) && text.len == 0;
+}
+
+/* *in_out becomes NULL for an optional variable that is unset or empty. */
+static bool resolve_variable(Parser *parser, ConfValue **in_out) {
     ConfScan *scan = &parser->scan;
+    ConfValue *value = *in_out;
     Slice name = value->text;
 
     Slice whole = slice_from(name.ptr - 1, name.len + 1); /* with the "$" before it */
@@ -611,6 +622,9 @@ static bool resolve_variable(Parser *parser, ConfValue *value) {
         value->text = whole;
         return true;
     }
+    /* A password from the environment may look like "$word?", and must not vanish. */
+    const bool is_optional = !parser->pending && name.len > 1 && slice_ends_with(name, LIT("?"));
+    name.len -= is_optional;
     ConfValue *found = find_variable(parser, name);
     if (found == NULL) {
         char *key = slice_to_text(name);
@@ -618,6 +632,12 @@ static bool resolve_variable(Parser *parser, ConfValue *value) {
         if (text != NULL)
             found = read_environment(parser, name, text);
         mem_free(key);
+    }
+    if (is_optional && (found == NULL || is_empty_text(found))) {
+        if (found)
+            found->was_used = true;
+        *in_out = NULL;
+        return true;
     }
     if (found == NULL)
         return fail_plain(
@@ -638,6 +658,7 @@ static bool resolve_variable(Parser *parser, ConfValue *value) {
     return spend(parser, (uint64_t)value->weight * CONF_TEXT_PER_WEIGHT);
 }
 
+/* *out_value is NULL if the value is left out. */
 static bool parse_value(Parser *parser, ConfValue **out_value) {
     ConfScan *scan = &parser->scan;
     bool is_variable, is_good;
@@ -667,5 +688,5 @@ static bool parse_value(Parser *parser, ConfValue **out_value) {
         (*out_value)->weight += (uint32_t)((*out_value)->text.len / CONF_TEXT_PER_WEIGHT);
     else
         (*out_value)->written = slice_from(begin, (size_t)(scan->at - begin));
-    return !is_variable || resolve_variable(parser, *out_value);
+    return !is_variable || resolve_variable(parser, out_value);
 }
