@@ -38,6 +38,7 @@ static KeyHolder by_password(const Credentials *credentials, const AuthUser *use
         return unknown("the server has no plain password for it: add an entry to the keys of s3");
     return (KeyHolder){.kind = KEY_SIGNS,
                        .secret = user->password,
+                       .prev_secret = user->prev_password,
                        .user = user,
                        .is_unprotected =
                            user == credentials->top.no_auth_user &&

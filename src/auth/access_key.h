@@ -15,8 +15,8 @@ typedef enum KeyKind {
 /* What a key stands for. All is borrowed from the credentials. */
 typedef struct KeyHolder {
     KeyKind kind;
-    Slice secret;
-    const AuthUser *user; /* NULL: it has a JWT */
+    Slice secret, prev_secret; /* the second also works, and may be empty */
+    const AuthUser *user;      /* NULL: it has a JWT */
     Slice jwt;
     Slice buckets; /* as in AccessKey */
     bool is_of_s3; /* the s3 block names it, as a key or as its no_auth_user */

@@ -141,6 +141,11 @@ const AuthUser *auth_find_certified(const Credentials *credentials, const TlsNam
     return NULL;
 }
 
+static bool has_password(const AuthUser *user, Slice secret) {
+    return secret_equal(user->password, secret) ||
+           (user->prev_password.len && secret_equal(user->prev_password, secret));
+}
+
 static AuthVerdict check_secret(const AuthUser *user, Slice secret, const AuthUser **out_user,
                                 Slice *out_secret) {
     if (secret_is_hash(user->password)) {
@@ -148,7 +153,7 @@ static AuthVerdict check_secret(const AuthUser *user, Slice secret, const AuthUs
         *out_secret = secret;
         return AUTH_CHECK_HASH;
     }
-    if (!secret_equal(user->password, secret))
+    if (!has_password(user, secret))
         return AUTH_DENIED;
     *out_user = user;
     return AUTH_GRANTED;
@@ -434,8 +439,10 @@ const AuthUser *auth_same_user(const Credentials *now, const AuthUser *old, Auth
         found = has_own(login) ? &login->own : NULL;
     else if (!now->is_required)
         found = &now->anonymous;
+    /* A connection does not remember which of two passwords it has shown. */
     bool is_same = may_come_by(found, way) && found->account == old->account &&
                    (old->needs_certificate || !found->needs_certificate) &&
-                   secret_equal(found->password, old->password);
+                   has_password(found, old->password) &&
+                   (!old->prev_password.len || has_password(found, old->prev_password));
     return is_same ? found : NULL;
 }

@@ -47,6 +47,7 @@ typedef struct UserOptions {
     Slice name; /* or the public key */
     bool has_key;
     Slice password;         /* plain or bcrypt */
+    Slice prev_password;    /* also works; empty = none. With it, both are plain */
     bool needs_certificate; /* its name alone does not let in: see AuthClaim.is_certified */
     bool needs_proxy;       /* proxy_required */
     size_t account;         /* index in the bus */
@@ -105,7 +106,7 @@ typedef struct AuthUser {
     Slice name; /* or the public key */
     bool has_key;
     bool needs_certificate, needs_proxy;
-    Slice password;
+    Slice password, prev_password;
     size_t account;
     unsigned connections;     /* AuthConnection; 0 = all */
     Permissions *permissions; /* NULL = everything is permitted */

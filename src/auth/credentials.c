@@ -16,6 +16,7 @@ static Slice copy(Slice slice) {
 static void done_user(AuthUser *user) {
     mem_free((void *)(uintptr_t)user->name.ptr);
     mem_free((void *)(uintptr_t)user->password.ptr);
+    mem_free((void *)(uintptr_t)user->prev_password.ptr);
     permissions_free(user->permissions);
 }
 
@@ -44,6 +45,7 @@ static Status add_user(Credentials *credentials, const AuthOptions *options,
     user->needs_certificate =
         from->needs_certificate && !slice_equal(from->name, options->no_auth_user);
     user->password = copy(from->password);
+    user->prev_password = copy(from->prev_password);
     user->account = from->account;
     user->connections = from->connections;
     Status status = make_permissions(&from->permissions, &options->default_permissions, out_error,

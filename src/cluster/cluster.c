@@ -105,6 +105,7 @@ static ClusterOptions copy_options(Arena *arena, const ClusterOptions *from) {
     to.advertise = arena_copy(arena, from->advertise);
     to.user = arena_copy(arena, from->user);
     to.password = arena_copy(arena, from->password);
+    to.prev_password = arena_copy(arena, from->prev_password);
     copy_rules(arena, &to.permissions.publish);
     copy_rules(arena, &to.permissions.subscribe);
     to.tls = copy_tls(&from->tls);

@@ -121,6 +121,8 @@ size_t cluster_missing_link_count(const Cluster *main);
 /* Appends a warning that names them, if there are any; after "; " unless out is empty. NULL-safe.
  */
 void cluster_write_missing_links(const Cluster *main, Buf *out);
+/* Appends the routes that refuse this server's login, separated by commas. NULL-safe. */
+void cluster_write_refusing_routes(const Cluster *main, Buf *out);
 /* Sets out[peer_index] for each member that says it has no JetStream. */
 void cluster_find_without_jetstream(const Cluster *main, bool out[CLUSTER_PEERS_MAX]);
 /* Visits the URLs of the cluster's other servers, but for those that leave. Borrowed until the

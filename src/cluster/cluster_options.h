@@ -28,6 +28,7 @@ typedef struct ClusterOptions {
     int64_t connect_retries; /* of servers that are known by gossip only */
     /* What peers must show, and what this server shows when a route's URL has no user. */
     Slice user, password;           /* empty = none; password is plain or bcrypt */
+    Slice prev_password;            /* also works; empty = none. With it, both are plain */
     double auth_timeout_s;          /* 0 = default */
     PermissionsOptions permissions; /* publish: what goes to others; subscribe: what comes */
     int64_t ping_interval_ns, ping_max, write_deadline_ns; /* 0 = default */

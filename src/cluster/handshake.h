@@ -35,7 +35,8 @@ struct PeerHandshake {
     Hello hello;             /* of the other side */
     Compression compression; /* as this side offers it */
     Slice nonce, ip;
-    Slice secret; /* dialled: what the answer is to prove */
+    Slice secret;      /* what the answer is to prove */
+    Slice prev_secret; /* dialled: what it may prove instead; may be empty */
     uint16_t port;
     Timer timer;
 };

@@ -2,12 +2,21 @@
 #include "cluster/handshake.h"
 #include "cluster/tunnel.h"
 
-static void check_secret(PeerHandshake *handshake, const Hello *hello, bool *out_fits) {
+/* The answer then proves the same password. */
+static bool is_proven(PeerHandshake *handshake, const Hello *hello, Slice password) {
+    if (!hello_is_proof(hello->proof, password, handshake->nonce, hello->server_id) &&
+        !hello_is_proof(hello->prev_proof, password, handshake->nonce, hello->server_id))
+        return false;
+    handshake->secret = arena_copy(handshake->arena, password);
+    return true;
+}
+
+static bool knows_secret(PeerHandshake *handshake, const Hello *hello) {
     const ClusterOptions *options = handshake_options(handshake);
-    *out_fits =
-        !handshake_has_secret(handshake) ||
-        (slice_equal(hello->user, options->user) &&
-         hello_is_proof(hello->proof, options->password, handshake->nonce, hello->server_id));
+    return !handshake_has_secret(handshake) ||
+           (slice_equal(hello->user, options->user) &&
+            (is_proven(handshake, hello, options->password) ||
+             (options->prev_password.len && is_proven(handshake, hello, options->prev_password))));
 }
 
 /* NULL: a Holdwater server has come to the right port. */
@@ -50,7 +59,6 @@ static const char *reason_of_wrong_cluster(const PeerHandshake *handshake, const
 static const char *reason_to_refuse(PeerHandshake *handshake, const Hello *hello, Buf *text) {
     Cluster *cluster = handshake->cluster;
     const char *wrong_port = reason_of_wrong_port(handshake, hello);
-    bool fits;
     if (wrong_port)
         return wrong_port;
     if (hello->link != LINK_VERSION) {
@@ -68,8 +76,7 @@ static const char *reason_to_refuse(PeerHandshake *handshake, const Hello *hello
                       handshake->kind == LINK_GATEWAY ? "gateway" : "route");
         return "Authorization Violation";
     }
-    check_secret(handshake, hello, &fits);
-    if (!fits) {
+    if (!knows_secret(handshake, hello)) {
         HANDSHAKE_LOG(handshake, LOG_ERROR, "authentication error - User \"%.*s\"",
                       SLICE_ARG(hello->user));
         return "Authorization Violation";
@@ -84,12 +91,11 @@ static const char *reason_to_refuse(PeerHandshake *handshake, const Hello *hello
 }
 
 static void answer_agreed(PeerHandshake *handshake, unsigned lane, Slice early) {
-    const ClusterOptions *options = handshake_options(handshake);
     const Hello *hello = &handshake->hello;
     Hello reply = {.link = LINK_VERSION, .agreed = true};
     Buf proof = {0}, line = {0};
     if (handshake_has_secret(handshake)) {
-        hello_prove(&proof, options->password, hello->nonce, handshake->cluster->facts->server_id);
+        hello_prove(&proof, handshake->secret, hello->nonce, handshake->cluster->facts->server_id);
         reply.proof = buf_slice(&proof);
     }
     hello_write(&line, "INFO", &reply);

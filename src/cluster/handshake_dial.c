@@ -15,14 +15,27 @@ static ClusterUrl credentials_of(const PeerHandshake *handshake) {
     return (ClusterUrl){.user = options->user, .password = options->password};
 }
 
+/* A URL with a login of its own has no previous password. */
+static Slice prev_password_of(const PeerHandshake *handshake) {
+    const ClusterUrl *url = &handshake->purpose.url;
+    return handshake->kind == LINK_ROUTE && !url->user.len && !url->password.len
+               ? handshake_options(handshake)->prev_password
+               : (Slice){0};
+}
+
 /* secret: what the other side has in its configuration. */
 static void send_connect(PeerHandshake *handshake, Slice secret) {
     Hello hello = handshake_own_hello(handshake);
-    Buf proof = {0};
+    Buf proof = {0}, prev_proof = {0};
+    handshake->prev_secret = arena_copy(handshake->arena, prev_password_of(handshake));
     if (handshake->hello.auth_required) {
         hello.user = credentials_of(handshake).user;
         hello_prove(&proof, secret, handshake->hello.nonce, hello.server_id);
         hello.proof = buf_slice(&proof);
+        if (handshake->prev_secret.len)
+            hello_prove(&prev_proof, handshake->prev_secret, handshake->hello.nonce,
+                        hello.server_id);
+        hello.prev_proof = buf_slice(&prev_proof);
     }
     hello.is_lane = handshake_is_for_lane(handshake);
     hello.lane = hello.is_lane ? handshake->purpose.lane : 0;
@@ -34,6 +47,7 @@ static void send_connect(PeerHandshake *handshake, Slice secret) {
     handshake->phase = AWAITS_ANSWER;
     handshake_send(handshake, "CONNECT", &hello);
     buf_done(&proof);
+    buf_done(&prev_proof);
 }
 
 typedef struct HashJob {
@@ -261,6 +275,13 @@ static void warn_if_unproven(const PeerHandshake *handshake) {
                       SLICE_ARG(handshake->hello.server_name));
 }
 
+static bool proves_secret(const PeerHandshake *handshake, Slice proof) {
+    const Slice id = handshake->hello.server_id;
+    return hello_is_proof(proof, handshake->secret, handshake->nonce, id) ||
+           (handshake->prev_secret.len &&
+            hello_is_proof(proof, handshake->prev_secret, handshake->nonce, id));
+}
+
 static void on_agreed(PeerHandshake *handshake, const Hello *answer, Slice early) {
     const Hello *hello = &handshake->hello;
     ClusterMain *main = handshake->cluster->main;
@@ -269,8 +290,7 @@ static void on_agreed(PeerHandshake *handshake, const Hello *answer, Slice early
     Member *member =
         is_lane ? member_by_session(main, purpose->session) : member_by_id(main, hello->server_id);
     Buf text = {0};
-    if (hello->auth_required &&
-        !hello_is_proof(answer->proof, handshake->secret, handshake->nonce, hello->server_id)) {
+    if (hello->auth_required && !proves_secret(handshake, answer->proof)) {
         handshake_fail(handshake, "it asks for a password that it does not know itself");
     } else if (is_lane && (!member || member->is_leaving)) {
         handshake_fail(handshake, "Client Closed");

@@ -33,6 +33,7 @@ static const JsonField hello_fields[] = {
     TEXT(salt),
     TEXT(user),
     TEXT(proof),
+    TEXT(prev_proof),
     FLAG(is_lane),
     FIELD(lane, JSON_INT),
     FLAG(tunnels),

@@ -39,7 +39,8 @@ typedef struct Hello {
     bool auth_required, agreed;
     Slice salt; /* of the password, which is bcrypt: the proof is made with its hash */
     Slice user, proof;
-    bool is_lane; /* else control */
+    Slice prev_proof; /* in a CONNECT: the same for prev_password */
+    bool is_lane;     /* else control */
     int64_t lane;
     bool tunnels;    /* Releases up to 0.5.0 ask a gateway for a tunnel only if it sets this. */
     Slice tunnel_to; /* the id of the server that is wanted: see tunnel.h */

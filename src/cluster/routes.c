@@ -355,6 +355,19 @@ static bool is_route_error(const char *reason) {
            slice_starts_with(slice_of_text(reason), LIT("Gateway Error"));
 }
 
+void cluster_write_refusing_routes(const Cluster *main, Buf *out) {
+    for (size_t i = 0; main && i < main->main->routes.len; i++) {
+        const Route *route = main->main->routes.at[i];
+        if (route->is_gone || route->cluster.len || !route->failure ||
+            !strstr(route->failure, "Authorization Violation") || has_arrived(route))
+            continue;
+        buf_printf(out, "%s%.*s:%u", out->len ? ", " : "", SLICE_ARG(route->url.host),
+                   route->url.port);
+        if (route->lost_name)
+            buf_printf(out, " (%s)", route->lost_name);
+    }
+}
+
 /* JetStream has to tell a server that has stopped from one that is cut off. */
 static void tell_of_failure(const Route *route, const char *reason) {
     const DialAddress *now = &route->dialled, *then = &route->reached;

@@ -94,6 +94,9 @@ bool reader_duration(OptionsReader *reader, const ConfValue *value, bool takes_s
                      int64_t *out_ns);
 /* A text; from the environment also what looks like a number or the like. */
 bool reader_text(OptionsReader *reader, const ConfValue *value, Slice *out_text);
+/* Notes an error at the block unless prev_password is empty, or both passwords are plain. */
+void reader_check_prev_password(OptionsReader *reader, const ConfValue *block, Slice password,
+                                Slice prev_password);
 /* Notes an error when the value is a variable that is empty: one that was to keep people out. */
 bool reader_is_left_empty(OptionsReader *reader, const ConfValue *value);
 /* One text or an array of texts, added to list. */

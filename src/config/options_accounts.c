@@ -55,6 +55,7 @@ static const Directive account_rows[] = {
 static const Directive user_rows[] = {
     ROW(UserOptions, "user|username", USER, name, 0, 0, NULL, NULL),
     ROW(UserOptions, "password|pass", PASSWORD, password, 0, 0, NULL, NULL),
+    ROW(UserOptions, "prev_password", PASSWORD, prev_password, 0, 0, NULL, NULL),
     READ(UserOptions, "permissions|permission|authorization", read_permissions, permissions),
     READ(UserOptions, "allowed_connection_types|connection_types|clients", read_connection_types,
          connections),
@@ -248,6 +249,7 @@ static void read_user(OptionsReader *reader, const ConfValue *value) {
     }
     size_t errors_before = reader->errors->len;
     directives_read(reader, DIRECTIVE_TABLE(user_rows), value, &user);
+    reader_check_prev_password(reader, value, user.password, user.prev_password);
     if (reader->errors->len > errors_before)
         return;
     if (user.has_key && !reader_check_key_user(reader, value))

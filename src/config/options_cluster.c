@@ -42,6 +42,7 @@ static const Directive rows[] = {
 static const Directive authorization_rows[] = {
     ROW("user|username", USER, user, NULL),
     ROW("password|pass", PASSWORD, password, NULL),
+    ROW("prev_password", PASSWORD, prev_password, NULL),
     READ("timeout", read_auth_timeout, auth_timeout_s),
     READ("token", read_token, user),
     READ("users", read_users, user),
@@ -67,10 +68,12 @@ static void read_listen(OptionsReader *reader, const ConfValue *value, void *tar
 
 static void read_cluster_authorization(OptionsReader *reader, const ConfValue *value,
                                        void *target) {
+    ClusterOptions *cluster = &reader->options->cluster;
     (void)target;
-    if (reader_want(reader, value, CONF_MAP))
-        directives_read(reader, DIRECTIVE_TABLE(authorization_rows), value,
-                        &reader->options->cluster);
+    if (!reader_want(reader, value, CONF_MAP))
+        return;
+    directives_read(reader, DIRECTIVE_TABLE(authorization_rows), value, cluster);
+    reader_check_prev_password(reader, value, cluster->password, cluster->prev_password);
 }
 
 static void read_users(OptionsReader *reader, const ConfValue *value, void *target) {

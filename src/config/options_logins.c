@@ -95,3 +95,10 @@ static const Directive proxies_rows[] = {
 void read_proxies(OptionsReader *reader, const ConfValue *value, void *target) {
     directives_read(reader, DIRECTIVE_TABLE(proxies_rows), value, target);
 }
+
+void reader_check_prev_password(OptionsReader *reader, const ConfValue *block, Slice password,
+                                Slice prev_password) {
+    if (prev_password.len && (!password.len || conf_password_kind(password) != PASSWORD_PLAIN ||
+                              conf_password_kind(prev_password) != PASSWORD_PLAIN))
+        reader_fail(reader, block, "prev_password needs a password, and neither may be a hash");
+}

@@ -37,6 +37,14 @@ static void check_links(OwnCheck *check, const Cluster *main) {
     if (text.len)
         own_check_add(check, FINDING_MISSING_LINK, buf_slice(&text), LIT(MISSING_LINK_REMEDY));
     buf_clear(&text);
+    cluster_write_refusing_routes(main, &text);
+    if (text.len)
+        own_check_add(check, FINDING_ROUTE_PASSWORDS_DIFFER,
+                      OWN_TEXT(check, "the route login is refused by %s", buf_text(&text)),
+                      LIT("A server runs there, but has another route password, or does not "
+                          "accept the certificate. Give the servers that have the new password the "
+                          "old one as prev_password."));
+    buf_clear(&text);
     duplicate_name_write_warning(main, &text);
     if (text.len)
         own_check_add(check, FINDING_DUPLICATE_NAME, buf_slice(&text),

@@ -39,6 +39,8 @@ static uint64_t sum_users(const Options *options) {
             chain(sum_permissions(&user->permissions), options->accounts.at[user->account].name);
         if (!slice_equal(user->name, LIT(AUTH_IMPLICIT_USER)))
             sum += chain(chain(rights, user->name), user->password);
+        if (user->prev_password.len)
+            sum += chain(chain(rights, user->name), user->prev_password);
     }
     return sum;
 }
@@ -53,7 +55,9 @@ LoginSums loginz_sums(const Options *options) {
     LoginSums sums = {0};
 
     set_sum(&sums, LOGIN_USERS, sum_users(options));
-    set_sum(&sums, LOGIN_ROUTE, chain(chain(0, options->cluster.user), options->cluster.password));
+    if (!options->cluster.prev_password.len) /* else the servers are meant to differ */
+        set_sum(&sums, LOGIN_ROUTE,
+                chain(chain(0, options->cluster.user), options->cluster.password));
     if (options->s3.port)
         set_sum(&sums, LOGIN_S3, options->s3.keys_digest);
     if (options->monitor_token.len)

@@ -450,6 +450,8 @@ static Step check_signature(S3Login *login, KeyHolder *holder) {
     if (signature->version == SIGNATURE_NONE)
         return STEP_DONE; /* the no_auth_user */
     S3Fault fault = try_secret(login, holder->secret, &texts);
+    if (fault.error && holder->prev_secret.len)
+        fault = try_secret(login, holder->prev_secret, &texts);
     if (fault.error && login->stored_key)
         fault = try_old_secrets(login, holder, fault, &texts);
     if (fault.error && texts.string_to_sign.len)
