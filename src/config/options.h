@@ -289,8 +289,9 @@ typedef struct Options {
     int64_t max_connections, max_control_line, max_payload, max_pending, max_subs, max_sub_tokens,
         max_closed_clients, max_pending_responses, memory_limit;
     int64_t ping_interval_ns, ping_max, write_deadline_ns;
-    int64_t lame_duck_duration_ns, lame_duck_grace_ns;
+    int64_t lame_duck_duration_ns, lame_duck_grace_ns, lame_duck_delay_ns;
     bool no_header_support, no_fast_producer_stall, no_short_first_ping;
+    bool watches_certificates;
 
     TlsOptions tls;
     TlsFlags tls_flags;

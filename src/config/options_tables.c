@@ -81,6 +81,8 @@ static const Directive top_rows[] = {
     READ("write_timeout", reader_write_timeout, retries_writes),
     READ("lame_duck_duration", read_lame_duck, lame_duck_duration_ns),
     READ("lame_duck_grace_period", read_grace, lame_duck_grace_ns),
+    READ("lame_duck_delay", read_grace, lame_duck_delay_ns),
+    ROW("watch_certificates", BOOL, watches_certificates, 0, 0, NULL, NULL),
     ROW("no_header_support", BOOL, no_header_support, 0, 0, NULL, NULL),
     ROW("no_fast_producer_stall", BOOL, no_fast_producer_stall, 0, 0, NULL, NULL),
     ROW("disable_short_first_ping", BOOL, no_short_first_ping, 0, 0, NULL, NULL),
@@ -339,7 +341,7 @@ static void read_grace(OptionsReader *reader, const ConfValue *value, void *targ
     if (!reader_duration(reader, value, false, &ns))
         return;
     if (ns < 0)
-        reader_fail(reader, value, "invalid lame_duck_grace_period, needs to be positive");
+        reader_fail(reader, value, "invalid %.*s, needs to be positive", SLICE_ARG(value->key));
     else
         *(int64_t *)target = ns;
 }

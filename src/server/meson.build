@@ -42,6 +42,7 @@ server_sources = files(
   'server_reload.c',
   'server_s3.c',
   'server_shutdown.c',
+  'server_renewal.c',
   'server_storage_limit.c',
   'server_store.c',
   'server_takeover.c',

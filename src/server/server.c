@@ -201,6 +201,7 @@ void server_on_store(Server *server) {
     server_log_tls(server);
     server_check_advertised(server);
     certificates_watch(&server->certificates, server->main, server->options);
+    server_watch_renewals(server);
     LOG_INFO("Server is ready", "%s", "");
     service_manager_tell("READY=1\nSTATUS=Serving clients");
     server_start_cluster(server);
@@ -218,6 +219,8 @@ static void stop(Server *server) {
     if (server->workers_run)
         workers_join(server->all);
     server_stop_buckets(server);
+    if (timer_is_set(&server->renewal_check))
+        timer_cancel(server->main, &server->renewal_check);
     if (timer_is_set(&server->limit_check))
         timer_cancel(server->main, &server->limit_check);
     s3_port_close(server->s3);

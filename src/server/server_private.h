@@ -91,6 +91,8 @@ struct Server {
     Status store_status;
     AtomicCount is_store_unwanted; /* the server stops before the store is open */
     uint64_t store_began_ns;
+    Timer renewal_check;     /* of watch_certificates */
+    uint64_t tls_files_sum;  /* at its last run */
     Timer limit_check;       /* of the default max_file_store */
     uint64_t limit_capacity; /* the log's files and the free space, when that was derived */
     bool is_store_temporary, is_ready;
@@ -120,6 +122,7 @@ struct Server {
 
     char *pid_file, *ports_file; /* owned; as written */
     HandOver hand_over;
+    Timer lame_duck_delay; /* until it ends, only monitor.is_lame_duck is set */
     bool is_lame_duck, is_stopping, is_in_haste, is_quitting;
     StoreFate store_fate; /* server_rejoin */
     int exit_code;
@@ -154,6 +157,9 @@ void server_on_late_store(Server *server);
 /* While the workers do not run: new limits, accounts that were added. */
 void server_refresh_jetstream(Server *server, const Options *now);
 void server_derive_storage_limit(Server *server);
+
+/* At the start and after each reload: starts or ends what watch_certificates asks for. */
+void server_watch_renewals(Server *server);
 void server_refresh_leafnodes(Server *server, const Options *now);
 /* What workers know of accounts besides their limits: mappings, imports, traces. */
 void server_send_accounts(Server *server);

@@ -6,7 +6,7 @@
 #include "server/server_private.h"
 
 void server_rejoin(Server *server, StoreFate why) {
-    if (server->is_stopping || server->is_lame_duck)
+    if (server->is_stopping || server->monitor.is_lame_duck)
         return;
     server->store_fate = why;
     server_shut_down(server);

@@ -191,6 +191,7 @@ static Status apply(Server *server, Options *now, Buf *error) {
     server->client_options = client_options;
     server->varz.options = now;
     certificates_watch(&server->certificates, server->main, now);
+    server_watch_renewals(server);
     server_check_advertised(server);
     if (server->staples != NULL)
         staples_configure(server->staples, now);

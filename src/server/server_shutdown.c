@@ -106,6 +106,8 @@ void server_shut_down(Server *server) {
     if (server->is_stopping)
         return;
     server->is_stopping = true;
+    if (server->monitor.is_lame_duck)
+        timer_cancel(server->main, &server->lame_duck_delay);
     atomic_count_set(&server->is_store_unwanted, 1);
     LOG_INFO("Initiating Shutdown...", "%s", "");
     if (server->store_fate == STORE_IN_USE) /* else the process goes on */
@@ -124,14 +126,13 @@ static void on_lame_duck_done(void *cookie) {
     server_shut_down(cookie);
 }
 
-static void begin_lame_duck(Server *server) {
+static void send_clients_away(Timer *timer) {
+    Server *server = CONTAINER_OF(timer, Server, lame_duck_delay);
     uint64_t grace = (uint64_t)server->options->lame_duck_grace_ns;
 
-    if (!server->is_ready)
-        server_shut_down(server);
-    if (server->is_lame_duck || server->is_stopping)
+    if (server->is_stopping)
         return;
-    server->is_lame_duck = server->monitor.is_lame_duck = true;
+    server->is_lame_duck = true;
     LOG_INFO("Entering lame duck mode, stop accepting new clients", "%s", "");
     service_manager_tell("STOPPING=1\nSTATUS=Lame duck: clients leave one after the other");
     stop_accepting(server, CLOSE_AT_LAME_DUCK);
@@ -141,6 +142,25 @@ static void begin_lame_duck(Server *server) {
     clients_lame_duck(server->main->clients, grace,
                       (uint64_t)server->options->lame_duck_duration_ns - grace, on_lame_duck_done,
                       server);
+}
+
+/* A load balancer sends new connections for a while after readiness has begun to fail. */
+static void begin_lame_duck(Server *server) {
+    const uint64_t delay_ns = (uint64_t)server->options->lame_duck_delay_ns;
+
+    if (!server->is_ready)
+        server_shut_down(server);
+    if (server->monitor.is_lame_duck || server->is_stopping)
+        return;
+    server->monitor.is_lame_duck = true;
+    timer_init(&server->lame_duck_delay, send_clients_away);
+    if (delay_ns == 0) {
+        send_clients_away(&server->lame_duck_delay);
+        return;
+    }
+    LOG_INFO("No longer ready:", "%s", "the ports stay open until lame_duck_delay has passed");
+    service_manager_tell("STOPPING=1\nSTATUS=Lame duck: the ports are still open");
+    timer_set(server->main, &server->lame_duck_delay, clock_mono_ns() + delay_ns);
 }
 
 static void reopen_log(void) {
@@ -170,7 +190,7 @@ void server_on_signal(void *cookie, int number) {
         server->store_fate = STORE_IN_USE;
     if (server->is_stopping && (number == SIGINT || number == SIGTERM))
         skip_last_checkpoint(server);
-    else if (number == SIGINT || (number == SIGTERM && !server->is_lame_duck))
+    else if (number == SIGINT || (number == SIGTERM && !server->monitor.is_lame_duck))
         server_shut_down(server);
     else if (number == SIGUSR1)
         reopen_log();
