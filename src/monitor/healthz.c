@@ -46,7 +46,7 @@ typedef struct Healthz {
     bool has_stream, has_consumer;
     Status journal;
     uint64_t damaged_bytes; /* that the scrubber knows of */
-    Buf offline;            /* for readiness and a full store: the streams that are offline */
+    Buf offline;            /* the streams that are offline, unless they fail the probe */
     bool needs_repair, has_losses;
     bool is_memory_full;
     bool is_over_limit[2]; /* by Storage; only in a cluster */
@@ -84,7 +84,7 @@ static void visit(Gather *gather, Worker *here) {
         all->failure = log_failure_text(journal_log(js->journal));
         all->refuses_deletes = log_is_failed(journal_log(js->journal));
     }
-    if (status == ERR_FULL || all->probe == PROBE_READINESS)
+    if (status == ERR_FULL || all->probe == PROBE_READINESS || all->health.skips_stuck)
         health_write_offline(js, &all->offline);
     all->has_losses |= js->losses > 0;
     if (here->index == 0) {
@@ -103,7 +103,7 @@ static void visit(Gather *gather, Worker *here) {
         (all->probe == PROBE_READINESS && js->catalog &&
          (catalog_is_shut_out(js->catalog) || membership_holds_most_streams(js->catalog))))
         health_visit(&all->health, js);
-    if (js->catalog && all->probe == PROBE_CLUSTER && (all->details || all->health.meta_trouble))
+    if (js->catalog && all->probe == PROBE_CLUSTER)
         diagnosis_write_warning(&all->diagnosis, js->catalog, buf_slice(&all->account),
                                 buf_slice(&all->stream));
     if (js->catalog && all->details)
@@ -260,7 +260,7 @@ static void write_healthy(Page *page, const Healthz *all, const MonitorFacts *fa
     if (all && all->offline.len)
         buf_printf(&warning, "%s%.*s", warning.len ? "; " : "",
                    SLICE_ARG(buf_slice(&all->offline)));
-    if (all && all->diagnosis.len)
+    if (all && all->diagnosis.len && (all->details || all->health.stuck_count))
         buf_printf(&warning, "%s%.*s", warning.len ? "; " : "",
                    SLICE_ARG(buf_slice(&all->diagnosis)));
     buf_append_lit(&page->body, "{\"status\":\"ok\"");
@@ -473,9 +473,11 @@ void healthz_page(Page *page, void *cookie) {
         buf_append(&all->account, account);
         buf_append(&all->stream, stream);
         buf_append(&all->consumer, consumer);
-        all->health = (Health){.account = buf_slice(&all->account),
-                               .stream = buf_slice(&all->stream),
-                               .scope = values[META_ONLY] ? HEALTH_META : HEALTH_SERVER};
+        all->health =
+            (Health){.account = buf_slice(&all->account),
+                     .stream = buf_slice(&all->stream),
+                     .scope = values[META_ONLY] ? HEALTH_META : HEALTH_SERVER,
+                     .skips_stuck = !account.len && !values[META_ONLY] && !values[SETTLED]};
         all->settled = (SettledCheck){
             .account = all->health.account, .stream = all->health.stream, .done = on_checked};
     }

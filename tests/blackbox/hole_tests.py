@@ -172,8 +172,9 @@ def pad(server):
 def check_offline(server):
     assert "stream is offline" in server.log_text()
     assert "'$G > S' is offline" in server.get("/healthz?js-server-only=true")["warning"]
+    assert "'$G > S' is offline" in server.get("/healthz")["warning"]
     try:
-        raise AssertionError(server.get("/healthz"))
+        raise AssertionError(server.get("/healthz?account=$G&stream=S"))
     except urllib.error.HTTPError as error:
         assert error.code == 503 and b"ACCEPT_LOSS" in error.read()
     with Wire(server.port) as wire:

@@ -35,6 +35,7 @@ typedef struct LocalStream {
     uint64_t replica;
     GroupFacts facts;
     UnhealthyStream name;
+    bool is_stuck; /* unless it turns out to have a leader */
 } LocalStream;
 
 /* ---- the meta group ---- */
@@ -157,6 +158,31 @@ static GroupReasons tolerated_in_stream(const Catalog *catalog, const Asset *ass
     return ~(awaited | OF_OPEN_CHANGE);
 }
 
+/* True: the stream gets no leader until a server returns or an operator rescues it. */
+static bool has_lost_majority(const Catalog *catalog, const Assignment *assignment) {
+    size_t voters = 0, absent = 0, lost = 0, damaged = 0;
+
+    for (size_t i = 0; i < assignment->count; i++) {
+        const uint32_t server = replica_server(assignment->replicas[i]);
+        const Member *member = members_find(catalog->members, server);
+        const bool is_added = assignment->change != CHANGE_NONE &&
+                              replica_incarnation(assignment->replicas[i]) > assignment->epoch;
+        if (assignment_is_read(assignment, i) || is_added || assignment->marks[i] & MARK_ABANDONED)
+            continue;
+        voters++;
+        if (!member || member_is_gone(member) || member_is_former_store(catalog, member))
+            lost++;
+        else if (members_is_long_gone(catalog->members, server, catalog->js->home->now_ns))
+            absent++;
+        else
+            damaged += (assignment->marks[i] & MARK_LOST) != 0;
+    }
+    /* A rescue begins by itself if only damage is in the way, or if one of two stores is lost. */
+    if (!absent && (!lost || voters <= 2 || assignment->rescue != RESCUE_NONE))
+        return false;
+    return 2 * (absent + lost + damaged) >= voters;
+}
+
 /* The server's summary shows a lag that lasts. */
 static GroupReasons tolerated_while_busy(const Asset *asset) {
     const bool is_new =
@@ -215,9 +241,12 @@ static void check_asset(Health *health, const Catalog *catalog, const Asset *ass
         tolerated = tolerated_in_stream(catalog, asset);
     else if (health->scope == HEALTH_BUSY && health->is_steady)
         tolerated = tolerated_while_busy(asset);
+    const bool is_stuck = health->skips_stuck && has_lost_majority(catalog, &asset->assignment);
     if (facts.own == OWN_NONE) {
         const GroupReasons reasons = group_health(&facts) & ~tolerated;
-        if (reasons)
+        if (reasons && is_stuck)
+            health->stuck_count++;
+        else if (reasons)
             report(health, name_of(health, asset), reasons);
         return;
     }
@@ -225,7 +254,7 @@ static void check_asset(Health *health, const Catalog *catalog, const Asset *ass
     facts.assigned = memcpy(arena_alloc(health->arena, bytes), room, bytes);
     vec_push(&health->local,
              ((LocalStream){asset->group, tolerated, catalog_own_replica(catalog, asset), facts,
-                            name_of(health, asset)}));
+                            name_of(health, asset), is_stuck}));
 }
 
 static bool is_asked_for(const Health *health, Slice account, Slice stream) {
@@ -269,7 +298,10 @@ static void check_replica(Health *health, const JetStream *js, const LocalStream
         facts.own = OWN_CREATED;
         facts.status = &status;
     }
-    report(health, local->name, group_health(&facts) & ~local->tolerated);
+    if (local->is_stuck && facts.own != OWN_NO_ACCOUNT && !(facts.status && facts.status->leader))
+        health->stuck_count++;
+    else if (!(health->skips_stuck && map64_get(journal_offline_groups(js->journal), local->group)))
+        report(health, local->name, group_health(&facts) & ~local->tolerated);
 }
 
 static void check_offline(Health *health, const JetStream *js) {
@@ -307,7 +339,7 @@ void health_write_offline(const JetStream *js, Buf *warning) {
 void health_visit(Health *health, const JetStream *js) {
     if (js->catalog)
         check_catalog(health, js->catalog);
-    if (health->scope != HEALTH_META)
+    if (health->scope != HEALTH_META && !health->skips_stuck)
         check_offline(health, js);
     for (size_t i = 0; i < health->local.len; i++)
         if (jetstream_home_of(js->home, health->local.at[i].group) == js->home)

@@ -8,6 +8,9 @@
  *    on whichever server the new replicas are. Other servers stay healthy meanwhile, so that a load
  *    balancer does not drop them all.
  *
+ * As a startup probe, it leaves out the streams that no waiting can help (skips_stuck), so that one
+ * of them does not keep clients away from all others.
+ *
  * It passes beside an offline server. Whether a server may be taken away: settled_check.h. */
 #pragma once
 
@@ -33,7 +36,9 @@ typedef struct UnhealthyStream {
 typedef struct Health {
     Slice account, stream; /* borrowed; empty: all */
     HealthScope scope;
+    bool skips_stuck; /* offline streams, and those that have lost their majority, do not count */
 
+    size_t stuck_count; /* of the latter, those that have a replica here or would be awaited */
     char *meta_trouble; /* owned; NULL: none */
     size_t stream_count;
     UnhealthyStream streams[HEALTH_STREAMS_MAX];
