@@ -21,8 +21,6 @@ static bool has_login(const Side *side) {
 
 static void read_environment(Side *side) {
     default_from(&side->urls, "NATS_URL");
-    if (!side->urls)
-        side->urls = "nats://127.0.0.1:4222";
     default_from(&side->tls_ca, "NATS_CA");
     if (!side->tls_cert) {
         default_from(&side->tls_cert, "NATS_CERT");
@@ -104,6 +102,45 @@ static bool read_folder(Admin *admin, AdminRole role) {
            side_fail(side, "%s: \"%s\" must have a user and a password", path, member);
 }
 
+/* A container may have the system user in its variables, who cannot work on buckets. */
+static void take_own_login(Admin *admin, const json_t *own, AdminRole role) {
+    const json_t *system = json_object_get(own, "system");
+    const json_t *login = role == ADMIN_SYSTEM ? system : json_object_get(own, "app");
+    Side *side = &admin->side;
+
+    if (!login || has_login(side) || side->token ||
+        (side->user && (role == ADMIN_SYSTEM || strcmp(side->user, text_of(system, "user")) != 0)))
+        return;
+    side->user = keep(admin, text_of(login, "user"));
+    side->password = keep(admin, text_of(login, "password"));
+}
+
+/* The logins of a server that was merely found go to no other server. */
+static bool read_own_server(Admin *admin, AdminRole role) {
+    const char *text = getenv("HOLDWATER_OWN_SERVER");
+    json_auto_t *own = text ? json_loads(text, 0, NULL) : NULL;
+    const bool is_named = json_is_true(json_object_get(own, "is_named"));
+    Side *side = &admin->side;
+
+    if (!own || (side->urls && (!is_named || has_login(side))))
+        return true;
+    if (json_object_get(own, "error"))
+        return !is_named || side_fail(side, "HOLDWATER_CONFIG: %s", text_of(own, "error"));
+    if (!side->urls)
+        side->urls = keep(admin, text_of(own, "url"));
+    if (!side->urls && is_named)
+        return side_fail(side,
+                         "HOLDWATER_CONFIG names a server without a fixed port: add --server");
+    if (!side->urls)
+        return true;
+    if (!side->tls_ca) {
+        side->tls_ca = keep(admin, text_of(own, "ca"));
+        side->tls_name = keep(admin, text_of(own, "tls_name"));
+    }
+    take_own_login(admin, own, role);
+    return true;
+}
+
 Admin admin_from_flags(const Arguments *arguments, const char *program) {
     Admin admin = {.operator_dir = flag_text(arguments, "operator-dir"),
                    .side = {.program = program, .urls = flag_text(arguments, "server")}};
@@ -129,8 +166,10 @@ bool admin_connect(Admin *admin, AdminRole role) {
         default_from(&admin->operator_dir, "HOLDWATER_OPERATOR_DIR");
     if (!admin->operator_dir)
         read_environment(side);
-    else if (!read_folder(admin, role))
+    if (!(admin->operator_dir ? read_folder : read_own_server)(admin, role))
         return false;
+    if (!side->urls)
+        side->urls = "nats://127.0.0.1:4222";
     if (side_open(side))
         return true;
     if (!admin->operator_dir && lacks_login_or_ca(side))

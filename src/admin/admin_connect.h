@@ -5,6 +5,9 @@
  * nats://127.0.0.1:4222), NATS_USER, NATS_PASSWORD, NATS_TOKEN, NATS_CREDS, NATS_NKEY, NATS_CA,
  * NATS_CERT and NATS_KEY. A flag overrides either, and so does a login in the URL.
  *
+ * What the variables leave open comes from the server that the command belongs to. holdwater reads
+ * its configuration (command/own_server.h), and passes the result in HOLDWATER_OWN_SERVER.
+ *
  *     Admin admin = admin_from_flags(arguments, "holdwater status");
  *     if (!admin_connect(&admin, ADMIN_SYSTEM))
  *         fprintf(stderr, "%s\n", buf_text(&admin.error));

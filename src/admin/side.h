@@ -35,8 +35,9 @@ typedef struct Side {
     const char *program;                                    /* the name of its connection */
     const char *urls;                                       /* separated by commas */
     const char *creds, *nkey, *tls_ca, *tls_cert, *tls_key; /* files; NULL: none */
-    const char *user, *password, *token;                    /* for URLs without a login */
-    uint8_t seed[NKEY_BYTES];                               /* from the nkey file */
+    const char *tls_name;                /* that certificates must have; NULL: the URL's host */
+    const char *user, *password, *token; /* for URLs without a login */
+    uint8_t seed[NKEY_BYTES];            /* from the nkey file */
     bool is_persistent; /* it leaves a silent server within seconds, and reconnects without limit */
     natsConnection *connection;
     natsStatus open_status; /* why side_open failed at the last server; else NATS_OK */

@@ -203,6 +203,8 @@ static natsStatus configure(Side *side, natsOptions *options, Attempt attempt) {
         status = natsOptions_SetSecure(options, true);
     if (status == NATS_OK && side->tls_ca)
         status = natsOptions_LoadCATrustedCertificates(options, side->tls_ca);
+    if (status == NATS_OK && side->tls_name)
+        status = natsOptions_SetExpectedHostname(options, side->tls_name);
     if (status == NATS_OK && side->tls_cert)
         status = natsOptions_LoadCertificatesChain(options, side->tls_cert,
                                                    side->tls_key ? side->tls_key : side->tls_cert);

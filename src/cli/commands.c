@@ -45,7 +45,8 @@ static const FlagGroup LOGIN = {
     "Login options",
     FLAGS(OPERATOR_DIR_FLAG, LOGIN_FLAGS("")),
     "Without the folder, the defaults are NATS_USER and NATS_PASSWORD, NATS_TOKEN, NATS_CREDS, "
-    "NATS_NKEY, NATS_CA, NATS_CERT and NATS_KEY."};
+    "NATS_NKEY, NATS_CA, NATS_CERT and NATS_KEY, and then the server's configuration in "
+    "HOLDWATER_CONFIG or of process 1."};
 
 static const FlagGroup TARGET = {
     "Target options",

@@ -9,6 +9,17 @@
 #include <unistd.h>
 
 #include "base/buf.h"
+#include "command/own_server.h"
+
+/* holdwater-client cannot read a configuration. */
+static void pass_own_server(void) {
+    Buf json = {0};
+
+    (void)unsetenv("HOLDWATER_OWN_SERVER");
+    if (own_server_write_access(&json))
+        (void)setenv("HOLDWATER_OWN_SERVER", buf_text(&json), 1);
+    buf_done(&json);
+}
 
 int client_command_run(char **argv) {
     char own[PATH_MAX];
@@ -19,6 +30,7 @@ int client_command_run(char **argv) {
         return 2;
     }
     buf_printf(&path, "%.*s/holdwater-client", (int)(strrchr(own, '/') - own), own);
+    pass_own_server();
     (void)execv(buf_text(&path), argv);
     (void)fprintf(
         stderr,

@@ -5,12 +5,13 @@
 #include <string.h>
 
 #include "command/monitor_port.h"
+#include "command/own_server.h"
 #include "config/command_line.h"
 #include "config/options.h"
 #include "http_client/http_client.h"
 #include "io/clock.h"
 
-enum { WAIT_S = 8, ANSWER_BYTES_MAX = 1024 * 1024, ARGUMENT_BYTES_MAX = 128 * 1024 };
+enum { WAIT_S = 8, ANSWER_BYTES_MAX = 1024 * 1024 };
 
 /* argv: as for a server. */
 static Status find_by_options(int argc, char **argv, Buf *out_url, Buf *out_error) {
@@ -41,32 +42,22 @@ static Status find_by_arguments(const Arguments *arguments, Buf *out_url, Buf *o
     return status;
 }
 
-static bool is_server(const char *path) {
-    const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
-    return strcmp(name, "holdwater") == 0 || strcmp(name, "nats-server") == 0;
+/* out_url stays empty if there is no such server. */
+static Status find_own(Buf *out_url, Buf *out_error) {
+    OwnServer own = own_server_find();
+    const Status status =
+        own.words.len ? find_by_options((int)own.words.len, own.words.at, out_url, out_error) : OK;
+
+    own_server_done(&own);
+    return status;
 }
 
-/* With "docker run --init", the server's command line follows that of the init program. out_url
- * stays empty if that process is no server. */
-static Status find_by_first_process(Buf *out_url, Buf *out_error) {
-    FILE *file = fopen("/proc/1/cmdline", "re");
-    VEC(char *) words = {0};
-    Status status = OK;
-    Buf text = {0};
-
-    if (file) {
-        text.len = fread(buf_reserve(&text, ARGUMENT_BYTES_MAX), 1, ARGUMENT_BYTES_MAX, file);
-        (void)fclose(file);
-    }
-    (void)buf_text(&text);
-    for (size_t at = 0; at < text.len; at += strlen(text.ptr + at) + 1)
-        if (words.len || is_server(text.ptr + at))
-            vec_push(&words, text.ptr + at);
-    if (words.len == 1 || (words.len > 1 && strcmp(words.at[1], "healthcheck") != 0))
-        status = find_by_options((int)words.len, words.at, out_url, out_error);
-    vec_done(&words);
-    buf_done(&text);
-    return status;
+/* The answer of a probe that fails has its reason. */
+static void add_reason(Slice answer, Buf *out_error) {
+    if (!slice_starts_with(answer, LIT("{\"status\":")))
+        return;
+    buf_append_lit(out_error, ": ");
+    buf_append(out_error, answer);
 }
 
 /* The certificate is not checked, since it rarely names the loopback address. */
@@ -81,11 +72,14 @@ static Status ask(Buf *url, Buf *out_answer, Buf *out_error) {
             tls_context_new(&(TlsOptions){.is_set = true, .is_insecure = true}, out_error, &tls);
     const HttpFetch request = {.url = buf_text(url),
                                .tls = tls,
+                               .keeps_error_body = true,
                                .bytes_max = ANSWER_BYTES_MAX,
                                .deadline_ns = clock_mono_ns() + (uint64_t)WAIT_S * NS_PER_S};
     if (status == OK)
         status = http_fetch(&request, out_answer, out_error);
     tls_context_unref(tls);
+    if (status != OK)
+        add_reason(buf_slice(out_answer), out_error);
     if (status != OK || slice_starts_with(buf_slice(out_answer), LIT("{\"status\":\"ok\"")))
         return status;
     buf_append_lit(out_error, "the answer is not that of a monitoring port");
@@ -120,7 +114,7 @@ int healthcheck_command_run(const Arguments *arguments) {
 
     (void)signal(SIGPIPE, SIG_IGN);
     if (arguments->words.len == 0)
-        status = find_by_first_process(&url, &error);
+        status = find_own(&url, &error);
     else if (arguments->words.len == 1 && arguments->words.at[0][0] != '-')
         buf_append(&url, slice_of_text(arguments->words.at[0]));
     else

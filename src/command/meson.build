@@ -20,6 +20,7 @@ command_lib = static_library(
   'monitor_port.c',
   'object_check.c',
   'operator_config.c',
+  'own_server.c',
   'repository_command.c',
   'repository_drill.c',
   'repository_list.c',

@@ -7,3 +7,6 @@
 MUST_CHECK Status monitor_port_write_url(const Options *options, Buf *out_url, Buf *out_error);
 /* Appends a path that begins with "/". */
 void monitor_port_add_path(Buf *url, const char *path);
+
+/* The address at which this machine reaches a listener with that host. */
+Slice host_to_dial(Slice host);

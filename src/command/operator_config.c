@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "command/init/settings.h"
+#include "command/own_server.h"
 #include "io/disk.h"
 #include "io/path_check.h"
 #include "store/format/path.h"
@@ -46,7 +47,7 @@ Status operator_config_find(const Arguments *arguments, Buf *out_path, Buf *out_
     if (!folder)
         folder = getenv("HOLDWATER_OPERATOR_DIR");
     if (!folder || !folder[0])
-        return ERR_NOT_FOUND;
+        return own_server_write_config(out_path) ? OK : ERR_NOT_FOUND;
     Arena *arena = arena_new_small();
     Status status = read_settings(folder, arena, out_error, &settings);
     if (status == OK)

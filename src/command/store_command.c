@@ -573,7 +573,8 @@ static int run_as_operator(Words words) {
     Buf file = {0}, error = {0};
     const Status status = operator_config_find(words.arguments, &file, &error);
     words.config_file = buf_text(&file);
-    words.is_of_operator = true;
+    words.is_of_operator =
+        flag_is_given(words.arguments, "operator-dir") || getenv("HOLDWATER_OPERATOR_DIR");
     const int code = status == OK ? run_with_config_file(&words)
                      : status == ERR_NOT_FOUND
                          ? arguments_refuse(words.arguments, OPERATOR_CONFIG_NO_TARGET)

@@ -240,9 +240,9 @@ Status http_fetch(const HttpFetch *request, Buf *out_body, Buf *out_error) {
         buf_append(out_error, slice_of_text(failure));
     else if (code != 200)
         buf_printf(out_error, "status %ld", code);
-    if (code == 200)
+    if (code == 200 || request->keeps_error_body)
         buf_append(out_body, buf_slice(&transfer.body));
-    else
+    if (code != 200)
         write_url(out_error, request->url);
     curl.easy_cleanup(transfer.handle);
     buf_done(&transfer.url);

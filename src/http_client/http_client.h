@@ -12,6 +12,7 @@ typedef struct HttpFetch {
     Slice body;            /* of a POST; empty: a GET */
     const char *header;    /* "Name: value", or NULL */
     bool takes_proxy;      /* that of the environment, for http:// */
+    bool keeps_error_body; /* http_fetch appends the body whatever the status */
     size_t bytes_max;      /* of the response's body */
     uint64_t deadline_ns;  /* monotonic */
 } HttpFetch;

@@ -265,6 +265,27 @@ def lame_duck_mode_lets_a_request_finish_and_a_shutdown_does_not_wait(context):
 
 
 @test(servers=(1,))
+def an_upload_that_begins_during_the_lame_duck_delay_is_stored(context):
+    with context.start(conf=ACCOUNTS + 'lame_duck_delay: "1h"\n', s3=PUBLIC) as servers:
+        servers.client().create_bucket(Bucket="files")
+        member = servers[0]
+        member.signal(signal.SIGUSR2)
+        until(lambda: member.health("?js-server-only=true")[0] == 500)
+        with connect(member) as late:
+            begin_put(late, "/files/late")
+            assert finish_put(late).status == 200
+        member.signal(signal.SIGINT)
+        assert member.process.wait(HANG_S) == 0
+
+
+@test(servers=(1,))
+def a_user_signs_with_the_previous_password_too(context):
+    conf = ACCOUNTS.replace("password:", "prev_password: earlier, password:")
+    with context.start(conf=conf) as servers:
+        assert [servers.request("GET", "/", secret=secret).status for secret in (PASSWORD, "earlier", "other")] == [200, 200, 403]
+
+
+@test(servers=(1,))
 def a_request_gets_503_while_the_store_is_read_for_long(context):
     servers = context.prepare(s3=PUBLIC)
     with running(servers):

@@ -58,7 +58,8 @@ static bool may_put_keys(const RestoreCommand *command) {
 
 /* These flags are those of both forms. Returns the mistake, or NULL. */
 static const char *read_common_flags(RestoreCommand *command, const Arguments *arguments) {
-    const bool has_folder = command->admin.operator_dir || getenv("HOLDWATER_OPERATOR_DIR");
+    const bool has_folder = command->admin.operator_dir || getenv("HOLDWATER_OPERATOR_DIR") ||
+                            getenv("HOLDWATER_OWN_SERVER");
 
     command->admin.side.urls = flag_text(arguments, "to");
     command->target = arguments->words.len ? arguments->words.at[0] : NULL;

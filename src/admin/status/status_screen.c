@@ -5,6 +5,7 @@
 #include "admin/status/status_report.h"
 #include "admin/terminal.h"
 #include "cli/printable.h"
+#include "io/path_check.h"
 #include "proto/timefmt.h"
 
 /* What exceeds these is only counted. */
@@ -340,8 +341,10 @@ static void write_help(Buf *out, const json_t *report, const char *operator_dir)
              "`nats server` and requests in the system account need --context "
              "\"%s/nats-system.json\"",
              operator_dir);
-    if (needs_recovery)
+    if (needs_recovery && path_state("/usr/share/doc/holdwater") != PATH_ABSENT)
         line(out, "How to recover: docs/operations/recovery.md (in /usr/share/doc/holdwater)");
+    else if (needs_recovery)
+        line(out, "How to recover: see \"Recovery\" in the manual");
 }
 
 /* The status `warning` also stands for critical findings that stop no stream. */
