@@ -6,6 +6,8 @@
 
 #include "admin/admin_connect.h"
 #include "admin/key_redis_url.h"
+#include "base/mem.h"
+#include "io/disk.h"
 #include "io/process.h"
 #include "proto/base64.h"
 #include "proto/grants/bucket_grants.h"
@@ -15,6 +17,7 @@
 
 enum { EXIT_NOT_ENFORCED = 1, EXIT_NOT_DONE = 2 };
 enum { CODE_NO_JETSTREAM = 10039, CODE_NEEDS_SYSTEM = 19300 };
+enum { SECRET_FILE_BYTES_MAX = 4096 };
 
 typedef struct KeyCommand {
     Admin admin;
@@ -526,6 +529,77 @@ static void print_revoked(json_t *result) {
     print_unconfirmed(stdout, result);
 }
 
+/* ---- set ---- */
+
+static bool read_set_flags(KeyCommand *command) {
+    return read_rights(command, true) && read_rotate_flags(command);
+}
+
+/* Adds the secret to the request, encrypted to that xkey. */
+static bool seal_secret(KeyCommand *command, Slice secret, const char *to) {
+    uint8_t own[NKEY_BYTES], key[NKEY_BYTES], nonce[SEALED_BOX_NONCE_BYTES];
+    char xkey[NKEY_TEXT_LEN + 1];
+    Buf box = {0}, text = {0};
+
+    process_random(own, sizeof own);
+    process_random(nonce, sizeof nonce);
+    const bool is_sealed = nkey_parse_public(slice_of_text(to), NKEY_CURVE, key) == OK &&
+                           sealed_box_write(&box, secret, nonce, key, own) == OK;
+    base64_write(&text, buf_slice(&box));
+    sealed_box_public(own, key);
+    nkey_write_public(NKEY_CURVE, key, xkey);
+    json_object_set_new(command->request, "xkey", json_string(xkey));
+    json_object_set_new(command->request, "sealed_secret", json_string(buf_text(&text)));
+    buf_done(&box);
+    buf_done(&text);
+    return is_sealed || side_fail(&command->admin.side, "the server has named no usable xkey");
+}
+
+/* The first request only gets the meta leader's xkey. So does one that meets a new leader. */
+static json_t *send_secret(KeyCommand *command, Slice secret) {
+    const char *given = flag_text(command->arguments, "account");
+    const char *account = given ? given : command->admin.app_account;
+
+    for (int attempt = 0; attempt < SIDE_ATTEMPTS; attempt++) {
+        json_auto_t *answer = call_with_flags(
+            command, "SET",
+            json_pack("{ssssss}", "name", command->name, "account", account ? account : "",
+                      "access_key", flag_text(command->arguments, "id")));
+        if (!json_object_get(answer, "seal_to"))
+            return warn_if_expired(json_incref(answer));
+        if (!seal_secret(command, secret, text_of(answer, "seal_to")))
+            return NULL;
+    }
+    side_fail(&command->admin.side, "the meta leader keeps changing, so nothing was changed");
+    return NULL;
+}
+
+static json_t *set_key(KeyCommand *command) {
+    const char *path = flag_text(command->arguments, "secret-file");
+    char *text;
+    size_t len;
+
+    const Status status = disk_read_file(path, SECRET_FILE_BYTES_MAX, &text, &len);
+    if (status != OK) { /* without the name, which may be the secret itself */
+        side_fail(&command->admin.side, "cannot read --secret-file: %s", status_text(status));
+        return NULL;
+    }
+    json_t *key = send_secret(command, slice_trim(slice_from(text, len)));
+    explicit_bzero(text, len);
+    mem_free(text);
+    return key;
+}
+
+static void print_set(json_t *key) {
+    printf("Key %s (%s) in account %s has that secret, and:", text_of(key, "name"),
+           text_of(key, "access_key"), text_of(key, "account"));
+    print_grants(key);
+    if (json_object_get(key, "old_secret_expires"))
+        printf("Its old secret works until %.19sZ.\n", text_of(key, "old_secret_expires"));
+    print_older_secrets(stdout, "", key);
+    print_unconfirmed(stdout, key);
+}
+
 /* ---- the command line ---- */
 
 static const Verb VERBS[] = {
@@ -533,6 +607,7 @@ static const Verb VERBS[] = {
     {"list", NULL, list_keys, print_list},
     {"update", read_update_flags, update_key, print_updated},
     {"rotate", read_rotate_flags, rotate_key, print_rotated},
+    {"set", read_set_flags, set_key, print_set},
     {"revoke", NULL, revoke_key, print_revoked},
 };
 

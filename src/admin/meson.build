@@ -57,6 +57,7 @@ admin_sources = files(
   'repair/accept_loss.c',
   'repair/evacuate.c',
   'repair/give_up.c',
+  'repair/remove_server.c',
   'repair/repair.c',
   'repair/replicas.c',
   'repair/rescue.c',

@@ -194,8 +194,10 @@ struct Catalog {
     Map summaries; /* by the name of their server (server_summary.c) */
     DiagnosisLog diagnosis_log;
 
-    KeyTable keys;  /* catalog_keys.h */
-    Map64 s3_ports; /* by the number of their member (s3_ports.c) */
+    KeyTable keys;        /* catalog_keys.h */
+    Map64 s3_ports;       /* by the number of their member (s3_ports.c) */
+    uint8_t seal_key[32]; /* private xkey to which clients encrypt secrets (key_api.h) */
+    bool has_seal_key;
 
     struct CatalogTakeover *takeover;      /* may be NULL */
     VEC(struct OwedDelete *) owed_deletes; /* catalog_forget.c */

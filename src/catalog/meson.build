@@ -115,6 +115,7 @@ jetstream_sources += files(
   'plan/placement.c',
   'plan/plan_status.c',
   'plan/planner.c',
+  'plan/removal_check.c',
   'plan/server_state.c',
   'plan/take_back.c',
   'plan/upkeep.c',

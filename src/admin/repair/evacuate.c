@@ -50,8 +50,7 @@ static bool still_leads(const Repair *repair, const char *name) {
            strcmp(text_of(view_cluster(repair->view), "meta_leader"), name) == 0;
 }
 
-/* It has no time limit while a replica moves, as a large one may take hours. */
-static RepairEnd await_empty(Repair *repair, const char *name) {
+RepairEnd evacuate_await_empty(Repair *repair, const char *name) {
     int64_t moved_ms = nats_Now(), shown_ms = moved_ms;
 
     while (repair_look_again(repair)) {
@@ -129,7 +128,7 @@ static RepairEnd evacuate(Repair *repair) {
             side_call(&repair->admin.side, json_pack("{ss}", "peer", name), "SERVER.EVACUATE")))
         return REPAIR_NOT_DONE;
     (void)puts("Ctrl-C is safe: the evacuation goes on.");
-    return await_empty(repair, name);
+    return evacuate_await_empty(repair, name);
 }
 
 int evacuate_command_run(const Arguments *arguments) {

@@ -53,6 +53,9 @@ bool repair_look(Repair *repair);
 bool repair_look_again(Repair *repair);
 /* A system request to one of the view's servers. The caller owns the answer; NULL: none. */
 json_t *repair_ask_server(Repair *repair, const char *name, const char *verb);
+/* Waits until an evacuated server has no replicas, and prints the result. It has no time limit
+ * while a replica moves, as a large one may take hours. */
+RepairEnd evacuate_await_empty(Repair *repair, const char *name);
 
 /* The following borrow from the view. NULL: there is none. */
 json_t *view_cluster(const json_t *view);

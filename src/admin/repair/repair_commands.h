@@ -9,6 +9,7 @@ int cancel_move_command_run(const Arguments *arguments);
 int evacuate_command_run(const Arguments *arguments);
 int give_up_command_run(const Arguments *arguments);
 int give_up_server_command_run(const Arguments *arguments);
+int remove_server_command_run(const Arguments *arguments);
 int rescue_command_run(const Arguments *arguments);
 int scale_command_run(const Arguments *arguments);
 int scrub_command_run(const Arguments *arguments);

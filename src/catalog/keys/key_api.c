@@ -23,6 +23,7 @@
 #include "stream/client/requests.h"
 
 enum { NAME_BYTES_MAX = 64, PAGE_BYTES = 256 * 1024 };
+enum { GIVEN_SECRET_BYTES_MIN = 16, GIVEN_SECRET_BYTES_MAX = 128 };
 
 typedef struct KeyRequest {
     Slice name, account, xkey;
@@ -32,7 +33,7 @@ typedef struct KeyRequest {
     size_t grant_counts[KEY_GRANT_KINDS];
     int64_t ttl_ns, keep_ns;
     bool never_expires;
-    Slice after, access_key, grants_digest;
+    Slice after, access_key, grants_digest, sealed_secret;
 } KeyRequest;
 
 #define GRANT_ROW(kind, word)                                                                      \
@@ -60,12 +61,22 @@ static const JsonField rotate_rows[] = {
     JSON_ROW(KeyRequest, xkey, "xkey", JSON_STRING),
     JSON_ROW(KeyRequest, keep_ns, "keep", JSON_DURATION),
 };
+static const JsonField set_rows[] = {
+    JSON_ROW(KeyRequest, name, "name", JSON_STRING),
+    JSON_ROW(KeyRequest, account, "account", JSON_STRING),
+    JSON_ROW(KeyRequest, access_key, "access_key", JSON_STRING),
+    JSON_ROW(KeyRequest, xkey, "xkey", JSON_STRING),
+    JSON_ROW(KeyRequest, sealed_secret, "sealed_secret", JSON_STRING),
+    JSON_ROW(KeyRequest, keep_ns, "keep", JSON_DURATION),
+    RIGHTS_ROWS,
+};
 static const JsonField list_rows[] = {JSON_ROW(KeyRequest, after, "after", JSON_STRING)};
 static const JsonField revoke_rows[] = {
     JSON_ROW(KeyRequest, access_key, "access_key", JSON_STRING)};
 static const JsonSchema create_schema = JSON_SCHEMA("CreateKey", create_rows),
                         update_schema = JSON_SCHEMA("UpdateKey", update_rows),
                         rotate_schema = JSON_SCHEMA("RotateKey", rotate_rows),
+                        set_schema = JSON_SCHEMA("SetKey", set_rows),
                         list_schema = JSON_SCHEMA("ListKeys", list_rows),
                         revoke_schema = JSON_SCHEMA("RevokeKey", revoke_rows);
 
@@ -230,7 +241,7 @@ void key_api_answer(ApiCall *call, const StoredKey *key) {
 
     api_begin(call, &out);
     describe_key(call->js, key, &out);
-    if (call->endpoint->run != key_api_on_update)
+    if (is_rotation || call->endpoint->run == key_api_on_create)
         (void)write_sealed_secret(key, &out); /* check_recipient has tried it */
     key_warnings_write(call->js->catalog, is_rotation ? NULL : key, &out);
     if (call->endpoint->run == key_api_on_create)
@@ -477,6 +488,24 @@ static bool keep_older_secrets(ApiCall *call, const StoredKey *key, Slice *out_o
     return true;
 }
 
+/* The draft is a copy of key. False: call is taken. */
+static bool change_secret(ApiCall *call, const StoredKey *key, const KeyRequest *request,
+                          Slice secret, StoredKey *draft) {
+    Buf why = {0};
+
+    draft->secret = secret;
+    draft->recipient = request->xkey;
+    draft->old_secret = request->keep_ns ? key->secret : (Slice){0};
+    draft->old_expires_ns = 0;
+    draft->older_secrets = (Slice){0};
+    if (request->keep_ns && !keep_older_secrets(call, key, &draft->older_secrets))
+        return false;
+    if (set_expiry(jetstream_now_ns(call->js), request->keep_ns, &draft->old_expires_ns, &why))
+        return true;
+    refuse(call, HWKeyInvalidErr, &why);
+    return false;
+}
+
 void key_api_on_rotate(ApiCall *call) {
     KeyRequest request = {0};
     const StoredKey *key = begin_change(call, &rotate_schema, &request);
@@ -491,18 +520,106 @@ void key_api_on_rotate(ApiCall *call) {
     }
     stored_key_generate(unused_id, secret);
     StoredKey draft = *key;
-    draft.secret = slice_from(secret, sizeof secret);
-    draft.recipient = request.xkey;
-    draft.old_secret = request.keep_ns ? key->secret : (Slice){0};
-    draft.old_expires_ns = 0;
-    draft.older_secrets = (Slice){0};
-    if (request.keep_ns && !keep_older_secrets(call, key, &draft.older_secrets))
+    if (!change_secret(call, key, &request, slice_from(secret, sizeof secret), &draft))
         return;
-    if (set_expiry(jetstream_now_ns(call->js), request.keep_ns, &draft.old_expires_ns, &why) &&
-        check_recipient(&draft, &why))
+    if (check_recipient(&draft, &why))
         catalog_propose_key(call->js->catalog, &draft, call);
     else
         refuse(call, HWKeyInvalidErr, &why);
+}
+
+/* ---- set ---- */
+
+/* False: call is answered with the xkey to which the secret has to be encrypted. */
+static bool open_given_secret(ApiCall *call, const KeyRequest *request, Slice *out_secret) {
+    Catalog *catalog = call->js->catalog;
+    uint8_t key[NKEY_BYTES];
+    char xkey[NKEY_TEXT_LEN + 1];
+    Buf box = {0}, secret = {0}, out;
+
+    if (!catalog->has_seal_key)
+        process_random(catalog->seal_key, sizeof catalog->seal_key);
+    catalog->has_seal_key = true;
+    const bool is_open = nkey_parse_public(request->xkey, NKEY_CURVE, key) == OK &&
+                         base64_read(&box, request->sealed_secret) == OK &&
+                         sealed_box_read(&secret, buf_slice(&box), key, catalog->seal_key) == OK;
+    if (is_open)
+        *out_secret = arena_copy(api_arena(call), buf_slice(&secret));
+    buf_done(&box);
+    buf_done(&secret);
+    if (is_open)
+        return true;
+    sealed_box_public(catalog->seal_key, key);
+    nkey_write_public(NKEY_CURVE, key, xkey);
+    api_begin(call, &out);
+    json_add_text(&out, "seal_to", slice_of_text(xkey));
+    api_finish(call, &out);
+    return false;
+}
+
+/* StoredKey.older_secrets has spaces and colons as separators. */
+static bool check_given_secret(Slice secret, Buf *why) {
+    bool is_valid = secret.len >= GIVEN_SECRET_BYTES_MIN && secret.len <= GIVEN_SECRET_BYTES_MAX;
+
+    for (size_t i = 0; is_valid && i < secret.len; i++)
+        is_valid = secret.ptr[i] > ' ' && secret.ptr[i] <= '~' && secret.ptr[i] != ':';
+    if (!is_valid)
+        buf_printf(why,
+                   "a secret has %d to %d printable ASCII characters, without spaces or colons",
+                   GIVEN_SECRET_BYTES_MIN, GIVEN_SECRET_BYTES_MAX);
+    return is_valid;
+}
+
+/* known is the key with the draft's name, or NULL. A key keeps its id and its account. */
+static bool check_identity(const Catalog *catalog, const StoredKey *known,
+                           const KeyRequest *request, Buf *why) {
+    const StoredKey *holder = stored_key_is_id(request->access_key)
+                                  ? map_get(&catalog->keys.by_id, request->access_key)
+                                  : NULL;
+
+    if (!stored_key_is_id(request->access_key))
+        buf_append_lit(why, "an id is HWK and 17 more characters of A to Z and 2 to 7");
+    else if (known && known != holder)
+        buf_printf(why, "the key has the id %.*s: give that one, or revoke the key first",
+                   SLICE_ARG(known->id));
+    else if (holder && holder != known)
+        buf_printf(why, "the key %.*s has that id", SLICE_ARG(holder->name));
+    else if (known && request->account.len && !slice_equal(request->account, known->account))
+        buf_printf(why, "the key is in account %.*s: revoke it first", SLICE_ARG(known->account));
+    return why->len == 0;
+}
+
+void key_api_on_set(ApiCall *call) {
+    KeyRequest request = {0};
+    Buf why = {0};
+    Slice secret;
+
+    if (!is_accepted(call) || !check_level(call, CAPACITY_LEVEL, "key set needs") ||
+        !may_decide(call) || !api_read_body(call, &set_schema, JSON_STRICT, &request) ||
+        !open_given_secret(call, &request, &secret))
+        return;
+    Catalog *catalog = call->js->catalog;
+    const int64_t now_ns = jetstream_now_ns(call->js);
+    const StoredKey *known =
+        request.name.len ? map_get(&catalog->keys.by_name, request.name) : NULL;
+    StoredKey draft = known ? *known
+                            : (StoredKey){.id = request.access_key,
+                                          .secret = secret,
+                                          .name = request.name,
+                                          .account = request.account,
+                                          .recipient = request.xkey,
+                                          .created_ns = now_ns};
+    if (!check_name(draft.name, &why) || !check_name_is_free(call->js, draft.name, &why) ||
+        !check_identity(catalog, known, &request, &why) || !check_given_secret(secret, &why) ||
+        !choose_account(call->js, &draft.account, &why) ||
+        !set_grants(call, &request, &draft, &why) ||
+        !set_expiry(now_ns, request.ttl_ns, &draft.expires_ns, &why))
+        refuse(call, HWKeyInvalidErr, &why);
+    else if (!known && catalog_key_count(catalog) >= STORED_KEYS_MAX)
+        api_reply_error(call, api_error_with_u64(api_arena(call), HWTooManyKeysF, STORED_KEYS_MAX));
+    else if (!known || slice_equal(known->secret, secret) ||
+             change_secret(call, known, &request, secret, &draft))
+        catalog_propose_key(catalog, &draft, call);
 }
 
 /* ---- list and revoke ---- */

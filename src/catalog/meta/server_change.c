@@ -6,7 +6,9 @@
 #include "catalog/meta/meta_members.h"
 #include "catalog/meta/reassign.h"
 #include "catalog/meta/super_cluster.h"
+#include "catalog/plan/removal_check.h"
 #include "catalog/plan/take_back.h"
+#include "proto/json_members.h"
 
 /* Servers that a rescue leaves out may have given out group numbers. */
 enum { RESCUE_GROUP_GAP = 1 << 20 };
@@ -212,6 +214,8 @@ bool server_change_give_up_stores(Catalog *catalog, Slice name) {
 typedef struct ServerRequest {
     Slice name, id;
     bool is_undo, is_forced;
+    Slice *checked; /* the names of servers */
+    size_t checked_count;
 } ServerRequest;
 
 static const JsonField request_rows[] = {
@@ -224,6 +228,7 @@ static const JsonField evacuate_rows[] = {
     JSON_ROW(ServerRequest, name, "peer", JSON_STRING),
     JSON_ROW(ServerRequest, id, "peer_id", JSON_STRING),
     JSON_ROW(ServerRequest, is_undo, "undo", JSON_BOOL),
+    JSON_LIST_ROW(ServerRequest, checked, checked_count, "hw_check", JSON_STRINGS),
 };
 static const JsonSchema evacuate_schema =
     JSON_SCHEMA("JSApiMetaServerRemoveRequest", evacuate_rows);
@@ -253,10 +258,7 @@ static const Member *find_removable(const Catalog *catalog, Slice peer, bool is_
 }
 
 /* NULL: the call is answered. */
-static const Member *requested_member(ApiCall *call, const JsonSchema *schema,
-                                      ServerRequest *request) {
-    if (!api_read_body(call, schema, JSON_STRICT, request))
-        return NULL;
+static const Member *requested_member(ApiCall *call, const ServerRequest *request) {
     const Member *member = find_removable(
         call->js->catalog, request->id.len ? request->id : request->name, request->is_forced);
     if (!member)
@@ -326,8 +328,10 @@ static void remove_lost_member(ApiCall *call, const Member *member) {
 
 void catalog_on_server_remove(ApiCall *call) {
     ServerRequest request = {0};
-    const Member *member = requested_member(call, &request_schema, &request);
 
+    if (!api_read_body(call, &request_schema, JSON_STRICT, &request))
+        return;
+    const Member *member = requested_member(call, &request);
     if (!member)
         return;
     if (member->state == MEMBER_REMOVED)
@@ -356,10 +360,38 @@ static void refuse_undo(ApiCall *call) {
     buf_done(&text);
 }
 
+/* The answer has an "obstacle" if the servers could not be emptied. */
+static void check_evacuation(ApiCall *call, const ServerRequest *request) {
+    const Catalog *catalog = call->js->catalog;
+    const size_t count = request->checked_count;
+    uint32_t *servers = arena_alloc(api_arena(call), count * sizeof *servers);
+    Buf why = {0}, out;
+
+    for (size_t i = 0; i < count; i++) {
+        const Member *member = members_find_peer(catalog->members, request->checked[i]);
+        if (!member || count > META_REPLICAS_MAX) {
+            api_reply_error(call, api_error(JSClusterServerNotMemberErr));
+            return;
+        }
+        servers[i] = member->server->number;
+    }
+    api_begin_success(call, &out);
+    if (!removal_check(catalog, servers, count, &why))
+        json_add_text(&out, "obstacle", buf_slice(&why));
+    buf_done(&why);
+    api_finish(call, &out);
+}
+
 void catalog_on_server_evacuate(ApiCall *call) {
     ServerRequest request = {0};
-    const Member *member = requested_member(call, &evacuate_schema, &request);
 
+    if (!api_read_body(call, &evacuate_schema, JSON_STRICT, &request))
+        return;
+    if (request.checked_count) {
+        check_evacuation(call, &request);
+        return;
+    }
+    const Member *member = requested_member(call, &request);
     if (!member)
         return;
     const ServerChange change = {member->server->number, SERVER_SET_EVACUATED, !request.is_undo};

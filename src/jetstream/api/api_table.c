@@ -94,6 +94,8 @@ static const ApiEndpoint endpoints[] = {
      LIT("hw_s3key_update_response"), NO_FIELDS, key_api_on_update},
     {LIT("HW.S3KEY.ROTATE"), 0, 0, API_BODY_FREE, API_ANYWHERE, API_OF_ACCOUNT | API_BODY_FIRST,
      LIT("hw_s3key_rotate_response"), NO_FIELDS, key_api_on_rotate},
+    {LIT("HW.S3KEY.SET"), 0, 0, API_BODY_FREE, API_ANYWHERE, API_OF_ACCOUNT | API_BODY_FIRST,
+     LIT("hw_s3key_set_response"), NO_FIELDS, key_api_on_set},
     {LIT("HW.S3KEY.REVOKE"), 0, 0, API_BODY_FREE, API_ANYWHERE, API_OF_ACCOUNT | API_BODY_FIRST,
      LIT("hw_s3key_revoke_response"), NO_FIELDS, key_api_on_revoke},
 
