@@ -52,6 +52,28 @@ static Status find_own(Buf *out_url, Buf *out_error) {
     return status;
 }
 
+/* Without the token, an answer has no reason. Only the own server's address gets it. */
+static void write_login(Slice url, Buf *out_header) {
+    OwnServer own = own_server_find();
+    Options *options = NULL;
+    Buf own_url = {0}, ignored = {0};
+    CommandLine line;
+
+    if (own.words.len) {
+        if (command_line_parse((int)own.words.len, own.words.at, &ignored, &line) == OK &&
+            options_load(&line, NULL, &ignored, &ignored, &options) == OK &&
+            options->monitor_token.len &&
+            monitor_port_write_url(options, &own_url, &ignored) == OK &&
+            slice_starts_with(url, buf_slice(&own_url)))
+            buf_printf(out_header, "Authorization: Bearer %.*s", SLICE_ARG(options->monitor_token));
+        options_free(options);
+        command_line_done(&line);
+    }
+    buf_done(&own_url);
+    buf_done(&ignored);
+    own_server_done(&own);
+}
+
 /* The answer of a probe that fails has its reason. */
 static void add_reason(Slice answer, Buf *out_error) {
     if (!slice_starts_with(answer, LIT("{\"status\":")))
@@ -63,21 +85,25 @@ static void add_reason(Slice answer, Buf *out_error) {
 /* The certificate is not checked, since it rarely names the loopback address. */
 static Status ask(Buf *url, Buf *out_answer, Buf *out_error) {
     TlsContext *tls = NULL;
+    Buf login = {0};
 
     if (!strstr(buf_text(url), "/healthz"))
         monitor_port_add_path(url, "/healthz?js-server-only=true");
+    write_login(buf_slice(url), &login);
     Status status = OK;
     if (slice_starts_with(buf_slice(url), LIT("https:")))
         status =
             tls_context_new(&(TlsOptions){.is_set = true, .is_insecure = true}, out_error, &tls);
     const HttpFetch request = {.url = buf_text(url),
                                .tls = tls,
+                               .header = login.len ? buf_text(&login) : NULL,
                                .keeps_error_body = true,
                                .bytes_max = ANSWER_BYTES_MAX,
                                .deadline_ns = clock_mono_ns() + (uint64_t)WAIT_S * NS_PER_S};
     if (status == OK)
         status = http_fetch(&request, out_answer, out_error);
     tls_context_unref(tls);
+    buf_done(&login);
     if (status != OK)
         add_reason(buf_slice(out_answer), out_error);
     if (status != OK || slice_starts_with(buf_slice(out_answer), LIT("{\"status\":\"ok\"")))

@@ -20,9 +20,9 @@ def each_command_has_help_and_names_a_wrong_flag(context):
         done = run(context, name, "--help", *selector)
         assert (done.returncode, done.stderr) == (0, "")
         assert done.stdout.startswith(" ".join(["usage: holdwater", name, *selector]))
-        done = run(context, name, "--bogus=secret", *selector)
+        done = run(context, name, "--bogus=hunter2", *selector)
         assert (done.returncode, done.stdout) == (1 if name == "healthcheck" else 2, "")
-        assert "-bogus" in done.stderr and "secret" not in done.stderr
+        assert "-bogus" in done.stderr and "hunter2" not in done.stderr
 
 
 @test()

@@ -96,6 +96,22 @@ def the_ports_stay_open_for_the_lame_duck_delay(context):
 
 
 @test()
+def a_probe_without_the_token_leaves_its_reason_in_the_log_and_healthcheck_prints_it(context):
+    conf = f'http: "127.0.0.1:{free_port()}"\nmonitor_auth {{ token: secret }}\nlame_duck_delay: "1h"\n'
+    with Server(context.binary, conf, monitor=True) as server:
+        server.signal(signal.SIGUSR2)
+        until(lambda: not is_ready(server))
+        until(lambda: "a health check has failed" in server.log_text())
+        assert "not ready for connections: lame duck mode" in server.log_text()
+        own = {"HOLDWATER_CONFIG": f"{server.dir}/server.conf"}
+        assert "lame duck" in holdwater(context, "healthcheck", server.monitor + "/healthz", code=1, **own)
+        with open(own["HOLDWATER_CONFIG"], "a") as file:
+            file.write(f'http: "127.0.0.1:{free_port()}"\n')
+        assert "lame duck" not in holdwater(context, "healthcheck", server.monitor + "/healthz", code=1, **own)
+        server.signal(signal.SIGINT)
+
+
+@test()
 def a_renewed_certificate_is_served_without_a_signal(context):
     with tempfile.TemporaryDirectory() as folder:
         certs = Certs(folder).make("old").make("new")

@@ -63,7 +63,7 @@ def metric(server, name):
 
 def health_error(server):
     try:
-        server.get("/healthz")
+        server.get("/healthz?account=$G")
     except urllib.error.HTTPError as error:
         return error.read().decode()
     return ""

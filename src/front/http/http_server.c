@@ -1,5 +1,6 @@
 #include "front/http/http_server.h"
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "base/vec.h"
 #include "front/http/http_head.h"
@@ -33,7 +34,8 @@ struct HttpServer {
     Slice base_path;
     List conns; /* the one that was used last at the end */
     size_t conn_count;
-    bool is_closing; /* freed with the last connection */
+    bool is_closing;        /* freed with the last connection */
+    uint64_t reason_due_ns; /* before then, no further hidden reason is logged */
 };
 
 typedef enum HttpLogin { LOGIN_NOT_NEEDED, LOGIN_GIVEN, LOGIN_MISSING } HttpLogin;
@@ -271,6 +273,16 @@ static void keep_only_status(Page *page) {
                                      : "error");
 }
 
+/* Whoever looks at a probe that fails needs its reason from somewhere. */
+static void log_hidden_reason(HttpServer *server, const Page *page) {
+    enum { PAUSE_S = 30 };
+
+    if (page->status < 500 || server->home->now_ns < server->reason_due_ns)
+        return;
+    server->reason_due_ns = server->home->now_ns + (uint64_t)PAUSE_S * NS_PER_S;
+    LOG_INFO("a health check has failed:", "%.*s", SLICE_ARG(slice_trim(buf_slice(&page->body))));
+}
+
 static void page_done(Page *page) {
     HttpConn *http = page->listener;
     if (http->is_closed) {
@@ -278,8 +290,10 @@ static void page_done(Page *page) {
         http_free(http);
         return;
     }
-    if (http->login == LOGIN_MISSING)
+    if (http->login == LOGIN_MISSING) {
+        log_hidden_reason(http->server, page);
         keep_only_status(page);
+    }
     on_piece_task(&http->piece_task);
 }
 
