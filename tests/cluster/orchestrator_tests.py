@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import re
 import socket
 import subprocess
 import tempfile
@@ -44,8 +45,13 @@ def a_stream_without_a_majority_does_not_fail_the_startup_probe(context):
         assert n1.get("/jsz")["messages"] >= 10
         assert n1.health("?js-settled=true")[0] == 503
         probe = [context.binary, "healthcheck", n1.monitor + "/healthz?account=A&stream=SIDE"]
-        done = subprocess.run(probe, capture_output=True, text=True, timeout=HANG_S)
-        assert done.returncode == 1 and "SIDE' is not current" in done.stderr and "n4 and n5 are offline" in done.stderr, done
+
+        def gives_the_reason():
+            done = subprocess.run(probe, capture_output=True, text=True, timeout=HANG_S)
+            assert done.returncode == 1, done
+            return "SIDE' is not current" in done.stderr and "n4 and n5 are offline" in done.stderr
+
+        until(gives_the_reason)
 
 
 @test(only_ours=True)
@@ -58,6 +64,21 @@ def a_stream_that_waits_for_a_rescue_does_not_fail_the_startup_probe(context):
         until(lambda: n4.health()[0] == n5.health()[0] == 200, lambda: (n4.health(), n5.health()))
 
 
+def remove(member, *words, code=0, text=""):
+    """A refusal changes nothing, and is repeated if an election has caused it. Returns the output."""
+    line = [member.binary, "remove-server", "--server", f"nats://sys:sys@127.0.0.1:{member.port}", *words]
+
+    def attempt():
+        done = subprocess.run(line, capture_output=True, text=True, timeout=HANG_S)
+        if done.returncode == code and text in done.stdout + done.stderr:
+            return done.stdout + done.stderr
+        assert done.returncode == 2 and re.search("no meta leader|has no leader|no majority|is offline", done.stderr), done
+        assert "nothing was changed" in done.stderr, done
+        return None
+
+    return until(attempt, line)
+
+
 def members_of(member):
     return [server["name"] for server in member.get("/clusterz")["cluster"]["servers"]]
 
@@ -68,15 +89,15 @@ def a_cluster_shrinks_by_its_meta_leader_and_grows_again_with_an_old_and_a_new_s
         n1, _, _, n4, n5 = cluster
         streams = {name: create_filled(wire, name, replicas) for name, replicas in zip("ABCDEF", (3, 3, 3, 3, 1, 1))}
         lead_catalog_from(n5)
-        assert "no server is called" in as_operator(n5, "remove-server", "n4", "n6", "--force", code=2)
-        said = as_operator(n5, "remove-server", "n5", "n4", "n6", "--if-member", "--force")
+        remove(n5, "n4", "n6", "--force", code=2, text="no server is called")
+        said = remove(n5, "n5", "n4", "n6", "--if-member", "--force")
         assert "Removed n4" in said and "Removed n5" in said, said
         until(lambda: n4.health("?js-server-only=true")[0] == 503, "a removed server is not ready")
         n4.stop(), n5.stop()
         until_meta(n1, 3, 2)
         assert {name: messages_of(wire, name) for name in streams} == streams
         until_reported(context, n1.url, "ok")
-        assert "n4 is not a member" in as_operator(n1, "remove-server", "n4", "n5", "--if-member", "--force")
+        remove(n1, "n4", "n5", "--if-member", "--force", text="n4 is not a member")
 
         wipe(n5)
         n4.start(), n5.start()
@@ -90,14 +111,12 @@ def a_cluster_shrinks_by_its_meta_leader_and_grows_again_with_an_old_and_a_new_s
 def a_removal_that_cannot_end_changes_nothing(context):
     with five_with_two_streams(context) as cluster, cluster["n2"].wire() as wire:
         n1 = cluster["n1"]
-        said = as_operator(n1, "remove-server", "n4", "--force", code=2)
-        assert "nothing was changed: stream A > SIDE cannot leave n4: n2 " in said, said
+        remove(n1, "n4", "--force", code=2, text="nothing was changed: stream A > SIDE cannot leave n4: n2 ")
         ask(wire, "STREAM.DELETE.SIDE")
         ask(wire, "STREAM.UPDATE.MAIN", {"name": "MAIN", "num_replicas": 4})
         before = until_on(wire, "MAIN", 4)
-        said = as_operator(n1, "remove-server", "n1", "n2", "--force", code=2)
-        assert "it has 4 replicas, and too few servers would remain" in said, said
-        assert "can take them" in as_operator(n1, "remove-server", "n2", "--dry-run")
+        remove(n1, "n1", "n2", "--force", code=2, text="it has 4 replicas, and too few servers would remain")
+        remove(n1, "n2", "--dry-run", text="can take them")
         assert "evacuated" not in "".join(member.log_text() for member in cluster)
         assert until_on(wire, "MAIN", 4) == before and len(members_of(n1)) == 5
 
@@ -113,14 +132,14 @@ def a_dead_server_is_removed_unless_it_has_the_only_copy(context):
         cluster["n4"].kill()
         until_found(context, n1, "stream_offline", "ONLY")
         until_meta(n1, 4, 3)
-        assert "stream A > ONLY cannot leave n4" in as_operator(n1, "remove-server", "n4", "--force", code=2)
+        remove(n1, "n4", "--force", code=2, text="stream A > ONLY cannot leave n4")
         cluster["n4"].start()
         ask(wire, "STREAM.DELETE.ONLY")
         cluster.until_healthy()
         lead_catalog_from(n1)
         cluster["n4"].kill()
         until_found(context, n1, "server_offline", "n4")
-        as_operator(n1, "remove-server", "n4", "--force")
+        remove(n1, "n4", "--force")
         until_on(wire, "S", "n1 n2 n3")
         assert messages_of(wire, "S") == messages and members_of(n1) == ["n1", "n2", "n3"]
 
@@ -136,7 +155,7 @@ def a_server_that_dies_as_the_cluster_begins_can_be_removed(context):
         n4.kill()
         with n1.wire() as wire:
             create_filled(wire, "S", 3)
-            as_operator(n1, "remove-server", "n4", "--if-member", "--force")
+            remove(n1, "n4", "--if-member", "--force")
             until_meta(n1, 3, 2)
             until_on(wire, "S", "n1 n2 n3")
 

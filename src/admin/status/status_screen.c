@@ -344,7 +344,7 @@ static void write_help(Buf *out, const json_t *report, const char *operator_dir)
     if (needs_recovery && path_state("/usr/share/doc/holdwater") != PATH_ABSENT)
         line(out, "How to recover: docs/operations/recovery.md (in /usr/share/doc/holdwater)");
     else if (needs_recovery)
-        line(out, "How to recover: see \"Recovery\" in the manual");
+        line(out, "How to recover: docs/operations/recovery.md");
 }
 
 /* The status `warning` also stands for critical findings that stop no stream. */
