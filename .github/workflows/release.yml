@@ -40,7 +40,10 @@ jobs:
           grep -Fx "  version: '${GITHUB_REF_NAME#v}'," meson.build
 
       - name: Build the image
-        run: docker build -t holdwater -f packaging/Containerfile .
+        run: |
+          docker build -t holdwater -f packaging/Containerfile . \
+            --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" \
+            --label "org.opencontainers.image.revision=$GITHUB_SHA"
 
       - name: Try the image with both Compose files
         working-directory: packaging/compose

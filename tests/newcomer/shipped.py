@@ -113,6 +113,7 @@ def try_image(options: argparse.Namespace, folder: Path) -> None:
     binaries, server = folder / "stage/out/usr/bin", options.build / "src/server/holdwater"
     run("install", "-sD", "-t", binaries, server, f"{server}-client", f"{server}-lua")
     (binaries / "nats-server").symlink_to("holdwater")
+    shutil.copytree(ROOT / "docs", folder / "stage/out/usr/share/doc/holdwater/docs")
     with namespaces() as prefix:
         run(*prefix, *buildah, "from", "--name=base", "scratch")
         run(*prefix, *buildah, "copy", "base", options.base, "/")
