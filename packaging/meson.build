@@ -27,7 +27,7 @@ data = get_option('datadir')
 install_data('completion/holdwater.bash', rename: 'holdwater', install_dir: data / 'bash-completion' / 'completions')
 install_data('completion/_holdwater', install_dir: data / 'zsh' / 'site-functions')
 install_data('completion/holdwater.fish', install_dir: data / 'fish' / 'vendor_completions.d')
-install_data('prometheus/alerts.yml', install_dir: data / 'holdwater' / 'prometheus')
+install_data('helm/alerts.yml', install_dir: data / 'holdwater' / 'prometheus')
 install_data('grafana/holdwater.json', install_dir: data / 'holdwater' / 'grafana')
 
 if get_option('nats_server_name')

@@ -1,4 +1,4 @@
-"""The image's settings, the Compose files and the Helm values: containers.py runs them."""
+"""The image's settings, the Compose files and the Helm values of release 0.5.0: containers.py runs them."""
 
 import subprocess
 import sys

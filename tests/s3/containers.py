@@ -4,7 +4,6 @@ Each server has its own network, processes and root folder, with this machine's 
 environment, volumes and probes are those of packaging/. Only root can change to the image's user."""
 
 import asyncio
-import hashlib
 import http.client
 import json
 import os
@@ -213,7 +212,7 @@ def composed(name, variables, shell):
         # Compose 1 prints "source:target:mode".
         mounts = dict(each.split(":")[:2] if isinstance(each, str) else (each["source"], each["target"]) for each in service["volumes"])
         env = {key: value for key, value in service["environment"].items() if value is not None}
-        container = Container(host, service["command"], env, mounts.values(), service["entrypoint"])
+        container = Container(host, service["command"], env, mounts.values())
         for source in filter(os.path.isabs, mounts):
             shutil.copytree(source, container.path(mounts[source]), dirs_exist_ok=True)
         checks[container] = service["healthcheck"]["test"][1:] if "healthcheck" in service else HEALTHCHECK
@@ -243,9 +242,8 @@ def compose(name):
 
 
 def helm():
+    """An installation from the values of release 0.5.0 keeps working with today's server."""
     rendered = Path(__file__).with_name("helm_rendered.yaml").read_text()
-    digest = hashlib.sha256(b"".join((ROOT / f"packaging/helm/values-{name}.yaml").read_bytes() for name in ("cluster", "restore"))).hexdigest()
-    assert digest in rendered, "the values have changed: run tools/render-helm"
     config, service, pods, monitor = yaml.safe_load_all(rendered)
     pod = pods["spec"]["template"]["spec"]
     server = pod["containers"][0]

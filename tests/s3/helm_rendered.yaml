@@ -1,4 +1,4 @@
-# Written by tools/render-helm from values with the SHA-256 5d915176a23738f77b676c2d776e7b2468c21d577bdfe8cb0f7a869813e0a1a8
+# What Helm rendered from values-cluster.yaml and values-restore.yaml of release 0.5.0. Such installations must keep working.
 ---
 # Source: nats/templates/config-map.yaml
 apiVersion: v1
