@@ -7,7 +7,10 @@
   ./check STEP ...        only these; "asan" includes "asan-sim" and "asan-servers", and so on
   ./check --changed       what can have broken since the upstream branch, or else by the last commit
   ./check --suites        --all, with the client projects' whole suites instead of an eighth, all
-                          tests under ASan and TSan, more seeds, rounds and lives, and promise
+                          tests under ASan and TSan, more seeds, rounds and lives, promise and
+                          kubernetes
+  ./check kubernetes      the commands of docs/operations/containers.md, in a Docker and a
+                          Kubernetes of its own. It needs root and cgroups of version 1
   ./check promise         the black-box, cluster and S3 tests of the last release, or of PROMISE_OF,
                           on today's server. tests/upgrade/corrections.toml lists what may fail
   ./check genuine         the cluster tests on nats-server; --all and --changed run the changed ones

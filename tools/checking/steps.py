@@ -388,6 +388,18 @@ def redis(context: Context) -> None:
     _server_step(context, "redis", "tests/redis/run.py", _layer(context), "--binary")
 
 
+def chart(context: Context) -> None:
+    """The Helm chart, without a cluster."""
+    if binary := context.builds.plain.server():
+        runner(context, "chart", [PYTHON, "tests/kubernetes/chart.py", "--binary", binary])
+
+
+def kubernetes(context: Context) -> None:
+    """The image, Compose and the chart in a real Docker and a real Kubernetes."""
+    if binary := context.builds.plain.server():
+        runner(context, "kubernetes", [PYTHON, "tests/kubernetes/run.py", "--binary", binary])
+
+
 def _released(context: Context, step: str, wanted: Sequence[Release]) -> dict[Release, str]:
     """Their servers. The tally is told of each one that is missing."""
     servers = {}
@@ -661,7 +673,7 @@ WITH_SERVERS = _by_name(
     *(cluster, blackbox, upgrade, examples),
     *(genuine, oracle, crash, faults, interop, operations, rolling, chaos, lives, search_lives),
     *(s3, redis, asan_servers, console, console_findings, quick, suites, outside, tsan_servers),
-    *(redis_py, logins, planted, promise_cluster, promise_blackbox, promise_s3),
+    *(redis_py, logins, planted, chart, promise_cluster, promise_blackbox, promise_s3, kubernetes),
 )
 TEST_PROGRAMS = _by_name(unit, sim, releases, asan, tsan, asan_sim)
 COMPUTING = _by_name(
@@ -678,6 +690,6 @@ NEED_NO_MORE_TOOLS = (
 )
 ON_REQUEST = ("genuine", "suites", "search", "search-lives")  # not part of --all
 ONLY_WHEN_LONG = (  # part of --suites
-    *("asan-sim", "tsan-servers", "redis-py"),
+    *("asan-sim", "tsan-servers", "redis-py", "kubernetes"),
     *("promise-cluster", "promise-blackbox", "promise-s3"),
 )

@@ -25,6 +25,8 @@ ALLOWED_SKIPS = (
     r"(quick|suites|outside): \w+: not beside this checkout",
     # Not every kernel has them.
     r"[\w-]+: .*: this machine cannot mount (btrfs|that file system)",
+    # Not every machine can have a Kubernetes of its own.
+    r"kubernetes: the sandbox: it needs .*",
     # These tests run in other steps, without a sanitizer.
     r"[at]san-servers: .*: .*(sanitizer|--layer).*",
 )

@@ -1,0 +1,181 @@
+#!/usr/bin/env python3
+"""Lints and renders the chart, and has the server check the configurations in it. It needs no cluster."""
+
+import argparse
+import json
+import os
+import re
+import subprocess
+import sys
+import tempfile
+import traceback
+from pathlib import Path
+from typing import Any
+
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
+import yaml
+from lib.certs import Certs
+from lib.results import Results
+
+ROOT = Path(__file__).resolve().parents[2]
+CHART = ROOT / "packaging/helm"
+HANG_S = 600
+KEY = {"name": "shop", "secret": {"name": "login", "key": "secret"}, "kv": ["settings:r"], "sub": ["$KV.>"], "redis": ["b", "a"]}
+EVERYTHING = {
+    "replicas": 5,
+    "imagePullPolicy": "Never",
+    "imagePullSecrets": ["pull"],
+    "nodeSelector": {"disk": "fast"},
+    "existingSecret": "ours",
+    "tls": {"issuer": {"name": "ca", "kind": "ClusterIssuer"}, "extraNames": ["state.example.com"]},
+    "backup": {"to": "s3://backups/holdwater", "endpoint": "https://s3.example.com", "region": "here", "secret": "login"},
+    "restore": {"enabled": True, "at": "2026-12-01T09:00:00Z"},
+    "buckets": [{"name": "1st", "versions": True, "ttl": "90d", "public": "www/", "max_bytes": 5_000_000_000}, {"name": "cache", "kind": "kv", "max_bytes": "512MB", "evict": True}],
+    "redis": {"databases": ["cache", "jobs"]},
+    "accessKeys": [KEY],
+    "ingress": {"s3Host": "files.example.com", "consoleHost": "console.example.com", "tlsSecret": "public"},
+    "prometheus": {"enabled": True, "labels": {"release": "monitoring"}},
+    "networkPolicy": {"clients": [{"namespaceSelector": {}}]},
+    "extraConfig": "max_payload: 8MB",
+}
+SHAPES = {}, EVERYTHING, {"replicas": 1, "backup": {"claim": "backups"}}, {"formerNames": True}
+WRONG = [
+    ({"image": ""}, "image"),
+    ({"image": "holdwater:latest"}, "image"),
+    ({"image": "registry.example.com:5000/holdwater"}, "image"),
+    ({"replicas": 2}, "replicas"),
+    ({"replica": 5}, "replica"),
+    ({"memory": "512m"}, "memory"),
+    ({"buckets": [{"name": "a", "kind": "keys"}]}, "kind"),
+    ({"backup": {"to": "/data/backups"}}, "/backup/to"),
+    ({"backup": {"to": "s3://a"}}, "needs backup.secret"),
+    ({"backup": {"to": "s3://a", "claim": "a"}}, "not both"),
+    ({"tls": {"secret": "a", "issuer": {"name": "a"}}}, "not both"),
+    ({"existingSecret": "ours", "restore": {"enabled": True}}, "needs backup.to"),
+    ({"backup": {"claim": "a"}, "restore": {"enabled": True}}, "needs its encryption key"),
+    ({"accessKeys": [KEY, KEY]}, "twice"),
+    ({"accessKeys": [KEY | {"kv": ["settings"]}]}, "/kv/0"),
+]
+
+
+def helm(words: list[str | Path], values: dict[str, Any]) -> subprocess.CompletedProcess[str]:
+    """It is told of no cluster."""
+    env = {"PATH": f"{ROOT / '.deps/bin'}:{os.environ['PATH']}", "HOME": os.getcwd(), "KUBECONFIG": os.devnull}
+    text = json.dumps({"image": "holdwater:1"} | values)
+    return subprocess.run(["helm", *words, "--values=-"], input=text, env=env, capture_output=True, text=True, timeout=HANG_S)
+
+
+def render(values: dict[str, Any]) -> dict[str, Any]:
+    """The resources, by kind and name."""
+    done = helm(["template", "holdwater", CHART, "--namespace=shop"], values)
+    assert done.returncode == 0, done.stderr
+    return {f"{part['kind']}/{part['metadata']['name']}": part for part in yaml.safe_load_all(done.stdout) if part}
+
+
+def pod_of(resource: Any) -> Any:
+    return resource["spec"]["template"]["spec"]
+
+
+def the_chart_passes_the_linter(_: Path) -> None:
+    for values in SHAPES:
+        done = helm(["lint", "--strict", CHART], values)
+        assert done.returncode == 0, done.stdout + done.stderr
+
+
+def wrong_values_are_refused(_: Path) -> None:
+    for values, reason in WRONG:
+        done = helm(["template", "holdwater", CHART], values)
+        assert done.returncode != 0 and reason in done.stderr, (values, done.stderr)
+
+
+def the_server_accepts_each_configuration(server: Path) -> None:
+    certs = Certs("certs")
+    certs.make("tls")
+    os.rename(certs["tls.pem"], certs["tls.crt"])
+    os.rename(certs["ca.pem"], certs["ca.crt"])
+    env = dict.fromkeys(render({})["Secret/holdwater"]["data"], "0123456789abcdef" * 4)
+    env |= {"POD_NAME": "holdwater-0", "BACKUP_TO": "/backup", "AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b"}
+    for values in SHAPES:
+        (text,) = [part["data"]["holdwater.conf"] for name, part in render(values).items() if name.endswith("-conf")]
+        Path("holdwater.conf").write_text(text.replace("/etc/holdwater-tls", "certs"))
+        done = subprocess.run([server, "-t", "-c", "holdwater.conf"], env=env, capture_output=True, text=True, timeout=HANG_S)
+        assert done.returncode == 0, (text, done.stdout, done.stderr)
+
+
+def each_pod_is_restricted_and_needs_only_our_image(_: Path) -> None:
+    resources = render(EVERYTHING)
+    user = re.search(r"^USER (.*)", (ROOT / "packaging/Containerfile").read_text(), re.M)[1]
+    for name in "StatefulSet/holdwater", "Job/holdwater-keys", "Job/holdwater-scale-down":
+        pod = pod_of(resources[name])
+        security = pod["securityContext"]
+        assert security["runAsNonRoot"] and security["seccompProfile"] and f"{security['runAsUser']}:{security['fsGroup']}" == user
+        assert (pod["imagePullSecrets"], pod["nodeSelector"]) == ([{"name": "pull"}], {"disk": "fast"})
+        for container in pod["containers"] + pod.get("initContainers", []):
+            assert (container["image"], container["imagePullPolicy"]) == ("holdwater:1", "Never") and "command" not in container
+            assert container["securityContext"] == {"allowPrivilegeEscalation": False, "readOnlyRootFilesystem": True, "capabilities": {"drop": ["ALL"]}}
+            assert container["resources"]["requests"]["memory"] == container["resources"]["limits"]["memory"]
+    pod = pod_of(resources["StatefulSet/holdwater"])
+    (restore,), (server,) = pod["initContainers"], pod["containers"]
+    assert all(restore[field] == server[field] for field in restore.keys() - {"name", "args"})
+    assert restore["args"][-1] == "--at=2026-12-01T09:00:00Z"
+
+
+def the_servers_are_spread_and_guarded(_: Path) -> None:
+    resources = render(EVERYTHING)
+    servers = resources["StatefulSet/holdwater"]
+    selector, pod = servers["spec"]["selector"], pod_of(servers)
+    assert pod["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"] == [{"topologyKey": "kubernetes.io/hostname", "labelSelector": selector}]
+    assert [(rule["topologyKey"], rule["labelSelector"]) for rule in pod["topologySpreadConstraints"]] == [("topology.kubernetes.io/zone", selector)]
+    assert resources["PodDisruptionBudget/holdwater"]["spec"] == {"maxUnavailable": 1, "selector": selector}
+    routes, jobs, clients = resources["NetworkPolicy/holdwater"]["spec"]["ingress"]
+    assert routes == {"ports": [{"port": 6222}], "from": [{"podSelector": selector}]}
+    assert jobs["from"] == [{"podSelector": {"matchLabels": resources["Job/holdwater-keys"]["spec"]["template"]["metadata"]["labels"]}}]
+    assert clients == {"ports": [{"port": port["port"]} for port in resources["Service/holdwater"]["spec"]["ports"]], "from": [{"namespaceSelector": {}}]}
+
+
+def the_resources_for_other_operators_fit_the_servers(_: Path) -> None:
+    resources = render(EVERYTHING)
+    certificate = resources["Certificate/holdwater"]["spec"]
+    assert {"holdwater.shop.svc", "*.holdwater-headless.shop.svc", "state.example.com"} < set(certificate["dnsNames"])
+    assert certificate["secretName"] in [volume.get("secret", {}).get("secretName") for volume in pod_of(resources["StatefulSet/holdwater"])["volumes"]]
+    monitor = resources["PodMonitor/holdwater-metrics"]
+    (scrape,) = monitor["spec"]["podMetricsEndpoints"]
+    assert monitor["spec"]["selector"] == resources["StatefulSet/holdwater"]["spec"]["selector"]
+    assert scrape["tlsConfig"]["serverName"] in certificate["dnsNames"] and scrape["authorization"]["credentials"] == {"name": "ours", "key": "MONITOR_TOKEN"}
+    rules = resources["PrometheusRule/holdwater"]
+    assert rules["spec"] == yaml.safe_load((ROOT / "packaging/prometheus/alerts.yml").read_text())
+    assert rules["metadata"]["labels"]["release"] == monitor["metadata"]["labels"]["release"] == "monitoring"
+    backends = {rule["host"]: rule["http"]["paths"][0]["backend"]["service"]["port"]["name"] for rule in resources["Ingress/holdwater"]["spec"]["rules"]}
+    assert backends == {"files.example.com": "s3", "console.example.com": "monitor"}
+
+
+TESTS = (
+    the_chart_passes_the_linter,
+    wrong_values_are_refused,
+    the_server_accepts_each_configuration,
+    each_pod_is_restricted_and_needs_only_our_image,
+    the_servers_are_spread_and_guarded,
+    the_resources_for_other_operators_fit_the_servers,
+)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--binary", type=Path, required=True)
+    parser.add_argument("--results", metavar="FILE", help="keep what became of each test there")
+    options = parser.parse_args()
+    results, server = Results(options.results and os.path.abspath(options.results)), options.binary.absolute()
+    with tempfile.TemporaryDirectory() as folder:
+        os.chdir(folder)
+        for test in TESTS:
+            name = test.__name__.replace("_", " ")
+            try:
+                test(server)
+                results.passed(name)
+            except Exception:
+                results.failed(name, traceback.format_exc())
+    return results.end()
+
+
+if __name__ == "__main__":
+    sys.exit(main())
