@@ -262,13 +262,15 @@ def one_server_backs_up_to_a_claim_with_a_secret_of_the_team(at: Setting) -> Non
     at.manual.set_values(image=f"{REGISTRY}/holdwater:1", replicas=1, existingSecret="ours", backup={"claim": "backups"}, buckets=[{"name": "uploads"}])
     at.box.run("helm install holdwater packaging/helm -f my-values.yaml; kubectl rollout status statefulset/holdwater")
 
-    def s3() -> Any:
-        return Login(at.get("pod holdwater-0")["status"]["podIP"], "app", at.secret("ours")["APP_PASSWORD"]).s3()
+    def app() -> Login:
+        return Login(at.get("pod holdwater-0")["status"]["podIP"], "app", at.secret("ours")["APP_PASSWORD"])
 
-    s3().put_object(Bucket="uploads", Key="a", Body=b"kept")
+    with app().redis() as client:  # a script needs the second program, its libraries, and system calls that the pod allows
+        assert client.eval("return cjson.encode({bit.bor(1, 2)})", 0) == b"[3]"
+    app().s3().put_object(Bucket="uploads", Key="a", Body=b"kept")
     at.manual.follow("Backups", 2)
     at.manual.follow("With Helm")
-    assert s3().get_object(Bucket="uploads", Key="a")["Body"].read() == b"kept"
+    assert app().s3().get_object(Bucket="uploads", Key="a")["Body"].read() == b"kept"
     at.leave_namespace()
 
 
