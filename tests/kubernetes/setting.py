@@ -34,7 +34,7 @@ class Setting:
         self.box.until("kubectl get serviceaccount default")
 
     def leave_namespace(self) -> None:
-        self.box.run("helm uninstall holdwater --wait --cascade foreground; rm my-values.yaml")
+        self.box.run("helm uninstall holdwater; kubectl delete pods --all; rm my-values.yaml")
 
     def refusal(self, script: str) -> str:
         done = self.box.attempt(script)
