@@ -96,7 +96,7 @@ def try_package(options: argparse.Namespace, folder: Path) -> None:
     shutil.copy(HERE / "under_systemd.sh", check)
     (root / "etc/systemd/system/check.service").write_text(CHECK_UNIT)
     nspawn: Words = ["systemd-nspawn", "-q", "--register=no", "--keep-unit", "--link-journal=no", "--console=pipe", "-D", root]
-    needed = run("dpkg-deb", "-f", new, "Depends").strip(), "systemd-sysv", "curl"
+    needed = run("dpkg-deb", "-f", new, "Depends").strip(), "systemd-sysv", "curl", "redis-tools"
     with namespaces() as prefix:
         script = 'apt-get update -qq && apt-get satisfy -y -qq --no-install-recommends "$@" 2>&1'
         run(*prefix, *nspawn, "sh", "-c", script, "-", *needed)

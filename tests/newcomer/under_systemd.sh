@@ -14,6 +14,8 @@ unit() { systemctl show holdwater --value -p "$1"; }
 varz_has() { [[ $(curl -fsS http://127.0.0.1:8222/varz) == *"$1"* ]]; }
 s3() { curl -fsS --aws-sigv4 aws:amz:us-east-1:s3 -u app:secret -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "http://127.0.0.1:9000/$1" "${@:2}"; }
 has_its_data() { [ "$(s3 photos/a)" = cat ]; }
+redis() { redis-cli -u redis://app:secret@127.0.0.1:6380 --no-auth-warning "$@"; }
+script_gives() { [ "$(redis EVAL 'redis.call("SET", KEYS[1], 1) return redis.call("INCR", KEYS[1])' 1 n)" = "$1" ]; }
 as_sys() { NATS_USER=sys NATS_PASSWORD=secret holdwater "$@"; }
 
 : The last release, with a login, data and a backup
@@ -43,6 +45,17 @@ cmp /proc/"$pid"/exe /usr/bin/holdwater
 [ -z "$(systemd-analyze verify --man=no holdwater.service 2>&1)" ]
 fails nsenter -t "$pid" -m touch /etc/written
 has_its_data
+
+: A script of the Redis port runs, in a process with a filter of its own
+echo 'redis { listen: "127.0.0.1:6380" }' >>$conf
+systemctl restart holdwater
+pid=$(unit MainPID)
+eventually script_gives 2
+child=$(cat /proc/"$pid"/task/*/children)
+filters() { awk '$1 == "Seccomp_filters:" { print $2 }' "/proc/${1% }/status"; }
+[ "$(filters "$child")" -gt "$(filters "$pid")" ]
+[[ $(redis EVAL 'while true do end' 0) == *'CPU time'* ]]
+script_gives 2
 
 : A reload applies a good file, and fails with a bad one
 echo 'max_connections: 4321' >>$conf
