@@ -1,15 +1,41 @@
-/* Any bytes: as a Redis key they come back from their KV key, as a pattern, a URL and a cluster's
- * nodes they are read without harm, and as a collection they give valid JSON. */
+/* Any bytes: as a Redis key they come back from their KV key, and as a pattern, a URL, a cluster's
+ * nodes and a collection's JSON they are read without harm. As elements they give valid JSON, from
+ * which they come back. */
 #include <assert.h>
 #include <jansson.h>
 
 #include "admin/redis/redis_slots.h"
 #include "admin/redis/redis_url.h"
-#include "admin/redis/redis_value.h"
+#include "proto/redis/collection_json.h"
 #include "proto/redis/redis_key.h"
 #include "proto/subject.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static bool append_element(void *out, const Element *element) {
+    buf_append(out, element->name);
+    buf_append(out, element->value);
+    return true;
+}
+
+static void try_collections(Slice bytes, Slice head, Slice tail, Arena *arena) {
+    const Element elements[] = {{.value = head}, {.value = tail}};
+    Buf json = {0}, read = {0};
+    EntryId last_id;
+
+    collection_json_write(&json, COLLECTION_LIST, elements, 2, (EntryId){0});
+    json_t *list = json_loadb(buf_slice(&json).ptr, json.len, JSON_ALLOW_NUL, NULL);
+    assert(json_array_size(list) == 2);
+    json_decref(list);
+    assert(collection_json_read(buf_slice(&json), COLLECTION_LIST, arena, append_element, &read,
+                                &last_id));
+    assert(slice_equal(buf_slice(&read), bytes));
+
+    for (CollectionType type = 0; type < COLLECTION_TYPES; type++)
+        (void)collection_json_read(bytes, type, arena, append_element, &read, &last_id);
+    buf_done(&json);
+    buf_done(&read);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     const Slice bytes = slice_first(slice_from(data, size), 1024);
@@ -27,11 +53,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     assert(!map || map->owners[redis_key_slot(bytes)] < map->primaries);
     slot_map_free(map);
 
-    buf_clear(&there);
-    redis_write_list(&there, (Slice[]){head, tail}, 2);
-    json_t *list = json_loadb(buf_slice(&there).ptr, there.len, JSON_ALLOW_NUL, NULL);
-    assert(json_array_size(list) == 2);
-    json_decref(list);
+    try_collections(bytes, head, tail, arena);
     buf_done(&there);
     buf_done(&back);
     arena_free(arena);
