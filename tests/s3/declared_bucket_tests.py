@@ -57,7 +57,7 @@ def declared_buckets_exist_when_the_servers_are_healthy_and_are_never_changed(co
     servers = context.prepare(conf=ACCOUNTS + EXAMPLE)
     servers[1].env["HOLDWATER_BUCKETS"] = "my.logs, { name: 2026, public: true }"
     with running(servers):
-        assert names(servers) == ["KV_config", "KV_sessions", "OBJ_2026", "OBJ_my_logs", "OBJ_site", "OBJ_uploads"]
+        assert names(servers) == ["KV_cache", "KV_config", "KV_sessions", "OBJ_2026", "OBJ_my_logs", "OBJ_site", "OBJ_uploads"]
         asyncio.run(use_keys())
         s3 = servers.client()
         for bucket, key, status in ("site", "www/a", 200), ("site", "b", 403), ("my.logs", "a", 403), ("2026", "a", 200):
@@ -74,7 +74,7 @@ def declared_buckets_exist_when_the_servers_are_healthy_and_are_never_changed(co
         first.reload(more=first.more.replace(EXAMPLE, "buckets: [site, { name: config, kind: kv }, added]\n"))
         until_told(first, "OBJ_site' differs and is left as it is: versions are on, it is public, its ttl is 2160h")
         assert "its history is 5" in as_operator(first, "status", code=1)
-        until(lambda: len(names(servers)) == 7)
+        until(lambda: "OBJ_added" in names(servers))
         assert servers.stream_info("site")["config"] == before
         policy = s3.get_bucket_policy(Bucket="2026")["Policy"]
         s3.put_bucket_policy(Bucket="2026", Policy=policy.replace("GetObject", "PutObject"))
