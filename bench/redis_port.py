@@ -199,14 +199,13 @@ def cache(options: argparse.Namespace) -> None:
 
 
 def beside(options: argparse.Namespace) -> None:
-    """The rate of 30 NATS clients on three replicas, alone and beside 50 Redis clients."""
+    """The rate of NATS puts, 30 at a time on three replicas, alone and beside 50 Redis clients."""
     with Context(options.binary, 3).start(conf="") as servers:
         with Resp(servers[0].redis_port) as client:
             assert client.pipeline([SET, ("SELECT", 1), SET]) == ["OK"] * 3
         member = servers[servers.leader()]
         puts = [str(options.generator), "--port", str(member.port), "--streams", "1000"]
-        puts += ["--subject", "$KV.redis0.*", "--stream", "KV_redis0"]
-        puts += ["--connections", "30", "--outstanding", "30"]
+        puts += ["--subject", "$KV.redis0.*", "--stream", "KV_redis0", "--outstanding", "30"]
         load = [valkey_program("valkey-benchmark"), "-h", "127.0.0.1", "-p", str(member.redis_port)]
         for name, database in ("alone", None), ("beside another bucket", 1), ("in that bucket", 0):
             words = ["cat"] if database is None else [*load, "-l", "--dbnum", str(database), *SET]
