@@ -7,13 +7,13 @@ from pathlib import Path
 
 import packages
 from packages import ROOT
-from sandbox import ADDRESS, Sandbox
+from sandbox import ADDRESS, HOME, Sandbox
 
 REGISTRY = "registry.example.com"
 STATE = "/var/lib/cluster"
 SERVICES = "10.201.0.0/24"
 CRI = "/run/cri/containerd.sock"
-KUBECONFIG = "--kubeconfig=/root/.kube/config"
+KUBECONFIG = f"--kubeconfig={HOME}/.kube/config"
 
 CONTAINERD = f"""version = 2
 root = "{STATE}/containerd"
@@ -62,7 +62,7 @@ COREFILE = f""". {{
         fallthrough
     }}
     kubernetes cluster.local {{
-        kubeconfig /root/.kube/config
+        kubeconfig {HOME}/.kube/config
         ttl 30
     }}
     cache 30

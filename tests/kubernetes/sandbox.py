@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 ADDRESS = "10.200.0.1"
+HOME = "/root"  # It lies inside the sandbox.
 HANG_S = 900
 MEMORY_BYTES = 4 << 30
 CGROUPS = Path("/sys/fs/cgroup")
@@ -48,7 +49,7 @@ class Sandbox:
     def __init__(self, pid: int, join: list[str]) -> None:
         self.pid, self.daemons = pid, dict[str, subprocess.Popen[bytes]]()
         self.enter = [*join, "nsenter", f"--target={pid}", *NAMESPACES, "--root", "env", "-i", "-C", "/source"]
-        self.enter += [f"PATH={PATH}", "HOME=/root", "AWS_EC2_METADATA_DISABLED=true"]
+        self.enter += [f"PATH={PATH}", f"HOME={HOME}", "AWS_EC2_METADATA_DISABLED=true"]
 
     def path(self, inside: str) -> Path:
         return Path(f"/proc/{self.pid}/root{inside}")
