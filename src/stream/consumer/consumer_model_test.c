@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "base/hash.h"
 #include "io/clock.h"
 #include "rig/wrap.h"
 #include "stream/consumer/pull.h"
@@ -405,18 +406,19 @@ static void same_floor(const Consumer *a, const Consumer *b) {
         assert_false(model.msgs[seq].is_live && model.msgs[seq].is_wanted);
 }
 
-/* After a restart at once. An entry has the time of the decision, and a checkpoint that of the
- * sending. */
+/* After a restart at once. The log has a time from the decision until the sending, and a checkpoint
+ * has that of the sending. */
 static void same_deadline(const Consumer *a, const PendingEntry *before,
                           const PendingEntry *after) {
     uint64_t wake_ns = script.worker->now_ns + consumer_wake_ns(a);
     bool is_later = !(before->flags & PENDING_QUEUED) && before->due_ns > wake_ns;
     const ModelMsg *msg = &model.msgs[before->sseq];
+    const uint64_t latest_ns = is_later ? before->due_ns : wake_ns;
     const uint64_t logged_ns = msg->decided_ns + WAIT_NS;
-    if (before->due_ns == msg->sent_ns + WAIT_NS &&
-        after->due_ns == (logged_ns > wake_ns ? logged_ns : wake_ns))
-        return;
-    assert_int_equal(after->due_ns, is_later ? before->due_ns : wake_ns);
+    if (is_later && before->due_ns == msg->sent_ns + WAIT_NS)
+        assert_in_range(after->due_ns, logged_ns > wake_ns ? logged_ns : wake_ns, latest_ns);
+    else
+        assert_int_equal(after->due_ns, latest_ns);
 }
 
 static void same_state(const Consumer *a, const Consumer *b) {
@@ -490,6 +492,7 @@ static void run_seed(uint64_t seed) {
     bool is_logged = seed % 2;
     model = (Model){.policy = (AckPolicy)(seed / 2 % 3), .is_logged = is_logged};
     rand_init(&model.rand, seed);
+    hash_set_seed(seed); /* A hash chooses how long a consumer waits after its start. */
     (void)rig_new(is_logged ? STORAGE_FILE : STORAGE_MEMORY, RETENTION_LIMITS);
     rig_sub(rig, "in");
     (void)snprintf(
