@@ -440,6 +440,10 @@ bool link_is_congested(const PeerLink *link) {
     return conn_is_congested(&link->conn);
 }
 
+bool link_is_half_full(const PeerLink *link) {
+    return link->conn.pending_bytes > link->cluster->facts->max_pending / 2;
+}
+
 /* ---- frames in ---- */
 
 static void on_pong(PeerLink *link, Slice body) {

@@ -102,6 +102,8 @@ void link_commit(PeerLink *link, size_t size);
 /* The peer reads more slowly than this side sends: senders that can wait should. At four times as
  * much backlog the link closes and is dialled again. */
 bool link_is_congested(const PeerLink *link);
+/* It has half of the backlog that would close it. Senders that can repeat a frame leave it out. */
+bool link_is_half_full(const PeerLink *link);
 
 /* It is congested as it leads to a far server, and that one answers: senders may wait for `drained`
  * without a limit of their own. That call also comes when the server has fallen silent. */

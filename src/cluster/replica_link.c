@@ -39,6 +39,7 @@ typedef struct Way {
     const RemoteServer *to;
     unsigned lane;
     bool is_urgent;
+    bool may_drop; /* It has entries, which Raft sends again if they do not arrive. */
 } Way;
 
 /* A frame whose link, or whose group, lives on another worker. */
@@ -72,7 +73,7 @@ static PeerLink *send_here(const Cluster *cluster, Way way, const Slice *parts, 
                            Shared *owner) {
     Peer *peer = cluster_find_peer(cluster, remote_server_name(way.to));
     PeerLink *link = peer ? peer_lane(peer, way.lane) : NULL;
-    if (link)
+    if (link && !(way.may_drop && link_is_half_full(link)))
         (way.is_urgent ? link_send : link_send_paced)(link, FRAME_REPLICA, parts, count, owner);
     return link;
 }
@@ -174,7 +175,8 @@ static void send(void *cookie, uint32_t group, const ConsensusMessage *message,
     unsigned lane = is_notice                ? lane_of_notice(here, group)
                     : is_far(cookie, number) ? LANE_RAFT
                                              : lane_of(here, group);
-    const Way way = {jetstream_server(here->jetstream, number), lane, is_urgent};
+    const Way way = {jetstream_server(here->jetstream, number), lane, is_urgent,
+                     message->type == CONSENSUS_APPEND && count > 0};
     Frame frame;
 
     if (!way.to || !make_frame(&frame, here, group, message, records, count))
@@ -234,7 +236,7 @@ static size_t send_bulk(void *cookie, uint32_t group, const ConsensusMessage *me
     const ReplicaLink *replicas = cookie;
     Worker *here = replicas->home;
     uint32_t number = replica_server(message->to);
-    const Way way = {jetstream_server(here->jetstream, number), LANE_BULK, true};
+    const Way way = {jetstream_server(here->jetstream, number), LANE_BULK, true, false};
     Frame frame;
 
     if (!way.to || !make_frame(&frame, here, group, message, records, count))

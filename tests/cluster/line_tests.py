@@ -1,6 +1,7 @@
 """Servers that a slow line joins."""
 
 import os
+import signal
 
 from lib.cluster.links import put_behind
 from lib.cluster.replicas import wipe
@@ -74,3 +75,22 @@ def a_follower_that_catches_up_does_not_overflow_its_link(context):
             far.start()
             until(lambda: far.get("/jsz").get("messages") == 9000, far.log_text)
             assert not any("Slow Consumer" in member.log_text() for member in cluster)
+
+
+@test(only_ours=True)
+def a_follower_that_stalls_during_an_upload_keeps_its_links(context):
+    """The upload is four times max_pending. The leader's entries must not close the link that they share with messages."""
+    conf = 'max_pending: 8MB\nwrite_deadline: "120s"\n'
+    cluster = Cluster(context.binary, jetstream=True, conf=conf, block='ping_interval: "30s"')
+    with cluster:
+        cluster.until_healthy()
+        create(cluster, "S")
+        leader, follower = cluster["n1"], cluster["n3"]
+        with leader.wire() as wire:
+            follower.signal(signal.SIGSTOP)
+            try:
+                publish_many(wire, [("S.x", os.urandom(64_000))] * 500)
+            finally:
+                follower.signal(signal.SIGCONT)
+        until(lambda: follower.get("/jsz").get("messages") == 500, follower.log_text)
+        assert not any("Slow Consumer" in member.log_text() for member in cluster)
