@@ -1,9 +1,10 @@
 /* UpdateLine: a fair queue of the clients that compete for a subject with compare-and-swap. The
- * stream holds back the answer to each one's last update, ack or refusal, and answers one client at
- * a time, which then has some milliseconds to send its next update. Otherwise the client nearest to
- * the stream would win nearly every race.
+ * stream holds back the answer to each one's last update, and refuses one loser at a time, which
+ * then has some milliseconds to try again. Otherwise the client nearest to the stream would win
+ * nearly every race. A winner gets no turn, since it may be done with the subject. The winners are
+ * answered together when each loser has had its turn.
  *
- * A line begins with the second race for a subject in a short time. It ends when a client does not
+ * A line begins with the second race for a subject in a short time. It ends when a loser does not
  * come back: the stream then answers all that wait. */
 #pragma once
 
@@ -27,10 +28,11 @@ static inline UpdateLine *update_line_find(const UpdateLines *lines, uint64_t ke
 }
 /* Owned by lines. */
 UpdateLine *update_line_new(UpdateLines *lines, uint64_t key);
-/* A client has the turn, or is answered soon, so that others may wait. */
+/* A loser has the turn, so that others may wait. */
 bool update_line_is_moving(const UpdateLine *line);
 void update_line_join(UpdateLine *line, Link *who);
-/* An update was stored, and its competitors have joined: gives the next client its turn. */
+void update_line_hold_winner(UpdateLine *line, Link *who);
+/* A message was stored, and its competitors have joined: gives the next loser its turn. */
 void update_line_next(UpdateLine *line);
 /* An update is on its way: the turn was used. */
 void update_line_on_update(UpdateLine *line);

@@ -316,19 +316,32 @@ static bool end_race(Stream *stream, uint64_t key, Slice reply, uint64_t seq) {
     if (is_late) {
         Waiting *winner = keep(race, &(Record){0}, reply);
         winner->seq = seq;
-        update_line_join(line, &winner->link);
+        update_line_hold_winner(line, &winner->link);
         update_line_next(line);
     }
     return is_late;
 }
 
+/* A message that was no certain winner may have used a turn too, or has spoilt it. */
+static void end_turns(UpdateRace *race, Slice subject) {
+    const uint64_t keys[] = {hash_slice(subject), whole_stream};
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
+        UpdateLine *line = update_line_find(&race->lines, keys[i]);
+        if (line && update_line_is_moving(line))
+            update_line_next(line);
+    }
+}
+
 bool update_race_on_won(Stream *stream, Slice subject, Slice reply, uint64_t seq) {
-    const UpdateRace *race = race_of(stream);
+    UpdateRace *race = race_of(stream);
     uint64_t key;
+    bool is_late = false;
     if (__builtin_expect(!race, 1))
         return false;
-    bool is_late =
-        find(race, subject, stream->group.index_applied, &key) && end_race(stream, key, reply, seq);
+    if (find(race, subject, stream->group.index_applied, &key))
+        is_late = end_race(stream, key, reply, seq);
+    else
+        end_turns(race, subject);
     free_if_over(stream);
     return is_late;
 }

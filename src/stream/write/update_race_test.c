@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "io/clock.h"
 #include "rig/world_stream.h"
 
 static Stream *stream_of(const char *more) {
@@ -120,21 +121,22 @@ static void fire(void) {
     timer->fire(timer);
 }
 
+/* A wins twice against B and C. The second race gives B the turn, and C and A wait. */
+static Stream *stream_with_line(void) {
+    Stream *stream = stream_of("");
+    for (unsigned race = 0; race < 2; race++) {
+        update(stream, "s.a", race, "A");
+        update(stream, "s.a", race, "B");
+        update(stream, "s.a", race, "C");
+        world_flush(stream);
+        assert_string_equal(answers(), race ? "B:!2" : "B:!1 C:!1 A:1");
+    }
+    return stream;
+}
+
 static void who_competes_again_and_again_waits_in_line(void **state) {
     (void)state;
-    Stream *stream = stream_of("");
-    update(stream, "s.a", 0, "A");
-    update(stream, "s.a", 0, "B");
-    update(stream, "s.a", 0, "C");
-    world_flush(stream);
-    assert_string_equal(answers(), "B:!1 C:!1 A:1");
-
-    /* A is the quickest once more. From now on one at a time is answered. */
-    update(stream, "s.a", 1, "A");
-    update(stream, "s.a", 1, "B");
-    update(stream, "s.a", 1, "C");
-    world_flush(stream);
-    assert_string_equal(answers(), "B:!2");
+    Stream *stream = stream_with_line();
     update(stream, "s.a", 2, "B");
     world_flush(stream);
     assert_string_equal(answers(), "C:!3");
@@ -142,15 +144,88 @@ static void who_competes_again_and_again_waits_in_line(void **state) {
     assert_string_equal(answers(), "");
     update(stream, "s.a", 3, "C");
     world_flush(stream);
-    assert_string_equal(answers(), "A:2");
-    assert_int_equal(stream->state.last_seq, 4);
+    assert_string_equal(answers(), "D:!4");
 
-    /* A has enough. */
+    /* D gives up. */
     fire();
-    assert_string_equal(answers(), "B:3 D:!4 C:4");
+    assert_string_equal(answers(), "A:2 B:3 C:4");
     update(stream, "s.a", 4, "B");
     world_flush(stream);
     assert_string_equal(answers(), "B:5");
+    stream_free(stream);
+}
+
+static void nobody_waits_for_a_winner_to_come_back(void **state) {
+    (void)state;
+    Stream *stream = stream_with_line();
+    update(stream, "s.a", 2, "B");
+    world_flush(stream);
+    assert_string_equal(answers(), "C:!3");
+    update(stream, "s.a", 3, "C");
+    world_flush(stream);
+    assert_string_equal(answers(), "A:2 B:3 C:4");
+    update(stream, "s.a", 3, "D");
+    assert_string_equal(answers(), "D:!4");
+    stream_free(stream);
+}
+
+/* With a message ID, an update is no certain winner. */
+static void any_message_of_the_subject_ends_a_turn(void **state) {
+    (void)state;
+    Stream *stream = stream_with_line();
+    world_publish(stream, "s.b", NULL, LIT("x"), "other");
+    world_flush(stream);
+    assert_string_equal(answers(), "other:3");
+    world_publish(stream, "s.a", "Nats-Expected-Last-Subject-Sequence: 2\nNats-Msg-Id: 1\n",
+                  LIT("x"), "B");
+    world_flush(stream);
+    assert_string_equal(answers(), "C:!4 B:4");
+    world_publish(stream, "s.a", NULL, LIT("x"), "plain");
+    world_flush(stream);
+    assert_string_equal(answers(), "A:2 plain:5");
+    stream_free(stream);
+}
+
+static void winners_are_answered_although_new_losers_keep_coming(void **state) {
+    (void)state;
+    Stream *stream = stream_with_line();
+    update(stream, "s.a", 2, "B");
+    update(stream, "s.a", 2, "D");
+    world_flush(stream);
+    assert_string_equal(answers(), "C:!3");
+    world.mono_ns += (uint64_t)60 * NS_PER_MS;
+    update(stream, "s.a", 3, "C");
+    update(stream, "s.a", 3, "E");
+    world_flush(stream);
+    assert_string_equal(answers(), "D:!4 A:2 B:3 C:4");
+    update(stream, "s.a", 4, "D");
+    world_flush(stream);
+    assert_string_equal(answers(), "E:!5");
+    stream_free(stream);
+}
+
+/* All clients that have an answer update at once, and the earlier letter is always the quicker. */
+static void the_slowest_client_wins_as_often_as_the_quickest(void **state) {
+    (void)state;
+    enum { CLIENTS = 4, ROUNDS = 5 };
+    Stream *stream = stream_with_line();
+    char answered[64] = "B D";
+    unsigned wins[CLIENTS] = {0};
+    for (unsigned seq = 2; seq < 2 + CLIENTS * ROUNDS; seq++) {
+        bool is_first = true;
+        for (char who[] = "A"; who[0] < 'A' + CLIENTS; who[0]++) {
+            if (!strchr(answered, who[0]))
+                continue;
+            update(stream, "s.a", seq, who);
+            wins[who[0] - 'A'] += is_first;
+            is_first = false;
+        }
+        world_flush(stream);
+        assert_int_equal(stream->state.last_seq, seq + 1);
+        snprintf(answered, sizeof answered, "%s", answers());
+    }
+    for (unsigned i = 0; i < CLIENTS; i++)
+        assert_in_range(wins[i], ROUNDS - 1, ROUNDS + 1);
     stream_free(stream);
 }
 
@@ -177,6 +252,10 @@ int main(void) {
         TEST(who_may_still_win_is_written),
         TEST(when_the_log_refuses_the_winner_the_others_get_their_own_answer),
         TEST(who_competes_again_and_again_waits_in_line),
+        TEST(nobody_waits_for_a_winner_to_come_back),
+        TEST(any_message_of_the_subject_ends_a_turn),
+        TEST(winners_are_answered_although_new_losers_keep_coming),
+        TEST(the_slowest_client_wins_as_often_as_the_quickest),
         TEST(nobody_stays_in_line_when_the_stream_stops),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
