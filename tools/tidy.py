@@ -42,7 +42,7 @@ UPWARD = os.path.join(ROOT, "tools", "upward.txt")  # includes of a folder above
 PRIVATE = ("_private.h", "/stream_parts.h")  # only files of the same folder, and tests, include these
 BANNED = r"\b(strcpy|strcat|sprintf|vsprintf|strtok|atoi|atol|atof|alloca|gets|usleep|sleep|system|strdup)\s*\("
 ATOMIC = r"\b(_Atomic|atomic_(?!count_)\w+|__atomic_\w+|pthread_\w+|volatile)\b"
-ATOMIC_OK = ("src/io/", "src/base/shared.c", "src/base/log.c")
+ATOMIC_OK = ("src/io/", "src/base/shared.c", "src/base/log.c", "src/base/handoff.c")
 # These take an error for "absent". io/path_check.h has path_state, with three outcomes.
 FILE_PROBE = r"(?<![\w.>])(access|faccessat|stat|lstat|fstatat|opendir)\s*\(|(return|\w =) disk_(free_bytes|open)\([^;]*\) == OK;"
 LITERALS = r'(?:"(?:\\.|[^"\\\n])*"\s*)+'

@@ -1,5 +1,5 @@
 base_sources = files(
-  'arena.c', 'assert.c', 'buf.c', 'decimal.c', 'hash.c', 'log.c', 'map.c', 'mem.c', 'name_order.c', 'near_name.c', 'nuid.c', 'rand.c', 'shared.c', 'shell_word.c',
+  'arena.c', 'assert.c', 'buf.c', 'decimal.c', 'handoff.c', 'hash.c', 'log.c', 'map.c', 'mem.c', 'name_order.c', 'near_name.c', 'nuid.c', 'rand.c', 'shared.c', 'shell_word.c',
  'slice.c', 'status.c', 'utf8.c', 'varint.c', 'wait.c',
 )
 # At -O1, which the tests use, gcc leaves a call of memcpy for each word that xxHash reads.
@@ -14,6 +14,7 @@ base_dep = declare_dependency(link_with: base_lib, include_directories: inc, dep
 base_tests = [
   'containers_test',
   'decimal_test',
+  'handoff_test',
   'name_order_test',
   'shared_test',
   'wait_test',

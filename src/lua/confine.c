@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <linux/audit.h>
 #include <linux/filter.h>
+#include <linux/futex.h>
 #include <linux/seccomp.h>
 #include <signal.h>
 #include <sys/mman.h>
@@ -40,6 +41,7 @@ enum { REQUIRE_LEN = 3 };
 static struct sock_filter filter[] = {
     REQUIRE(arch, OWN_ARCH),
     LOAD(nr),
+    IF(SYS_futex, 6), LOAD(args[1]), IF(FUTEX_WAIT, 1), ALLOW, IF(FUTEX_WAKE, 1), ALLOW, KILL,
     IF(SYS_read, 1), ALLOW, /* The socket is the only descriptor. */
     IF(SYS_write, 1), ALLOW,
     IF(SYS_brk, 1), ALLOW,

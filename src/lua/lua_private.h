@@ -41,12 +41,14 @@ static inline Buf *reuse(Buf *buf) {
 
 /* ---- confine.c ---- */
 
-/* From now on the process can only compute, and talk on its socket. It returns NULL, or the name of
+/* From now on the process can only compute, and talk to the server. It returns NULL, or the name of
  * the step that has failed, with errno. */
 const char *confine(void);
 
-/* ---- link.c: the socket. The process ends when that fails. ---- */
+/* ---- link.c: the frames. The process ends when the socket fails. ---- */
 
+/* This maps the handoffs, and closes their descriptor. False means that errno has the reason. */
+bool link_open(void);
 /* This lends the buffer for the body of the next frame, which is appended to it. */
 Buf *link_begin(void);
 void link_send(ScriptFrameType type);

@@ -1,5 +1,5 @@
 /* holdwater-lua: compiles and runs the scripts of one Redis database. The server starts it with a
- * socket as its only descriptor, and runs the commands that the scripts call. */
+ * socket and shared memory, and runs the commands that the scripts call. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -121,7 +121,7 @@ int main(int argc, char **argv) {
         return EXIT_FAILURE;
     }
     lua_State *lua = globals_open();
-    const char *failed = confine();
+    const char *failed = link_open() ? confine() : "shared memory";
     if (failed) {
         const char *why = strerrordesc_np(errno);
         buf_printf(link_begin(), "the system refuses %s: %s", failed, why);

@@ -14,6 +14,7 @@ holdwater_lua_sources = lua_codecs + files(
   'redis_library.c',
   '../base/assert.c',
   '../base/buf.c',
+  '../base/handoff.c',
   '../base/mem.c',
   '../base/slice.c',
   '../proto/redis/grisu.c',

@@ -5,6 +5,7 @@ import dataclasses
 import hashlib
 import json
 import os
+import random
 import shutil
 import signal
 import struct
@@ -365,6 +366,20 @@ def the_process_is_confined_outlasts_an_aborted_script_and_dies_with_the_server(
         os.kill(child, signal.SIGSTOP)  # So it does not end by seeing its socket close.
         servers[0].kill()
         until(lambda: status_of(child).get("State", "Z")[0] == "Z", "the child dies")
+
+
+@test(servers=(1,))
+def calls_of_any_size_and_pace_get_their_own_replies(context):
+    """Small and prompt frames go through shared memory, and the others through the socket."""
+    echo = """redis.call('set', 'k', ARGV[1])
+              for i = 1, ARGV[2] do end
+              return redis.call('get', 'k')"""
+    with context.start() as servers, servers.client() as client:
+        for size in 1, *range(16_300, 16_400), 70_000, 1:
+            value = random.Random(size).randbytes(size)
+            assert client.call("EVAL", echo, 0, value, 0) == value, size
+        for steps in range(0, 1_000_000, 20_000):
+            assert client.call("EVAL", echo, 0, steps, steps) == b"%d" % steps
 
 
 # It stands in for holdwater-lua, and answers its first frame with the bytes in the file beside it.

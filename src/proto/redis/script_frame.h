@@ -8,10 +8,11 @@
 #pragma once
 
 #include "base/bytes.h"
+#include "base/handoff.h"
 #include "proto/redis/redis_command.h"
 
 /* It is the child's only argument, and changes with the frames. */
-#define SCRIPT_PROTOCOL "1"
+#define SCRIPT_PROTOCOL "2"
 
 enum {
     SCRIPT_SHA_LEN = 40,
@@ -42,6 +43,11 @@ typedef enum ScriptFrameType {
     SCRIPT_LOG,     /* u8 level | text */
     SCRIPT_MORE,    /* It needs more memory. */
 } ScriptFrameType;
+
+/* A frame goes through these if it can, and else through the socket, as the first two always do. */
+typedef struct ScriptHandoffs {
+    Handoff of_server, of_child;
+} ScriptHandoffs;
 
 typedef struct ScriptFrame {
     unsigned type; /* It may be none of the above. */

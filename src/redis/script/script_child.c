@@ -43,6 +43,7 @@ struct ScriptChild {
     SideProcess *process; /* It is NULL unless one runs. The fields up to timer belong to it. */
     Worker *home;
     Watch watch;
+    ScriptHandoffs *handoffs;
     bool is_readable, has_hung_up, has_answered;
     bool has_served_reader;                /* It has run a script of a login that may not write. */
     size_t memory_bytes, memory_bytes_max; /* The first is claimed. */
@@ -129,7 +130,7 @@ static bool await(ScriptChild *child) {
     return unit_await(child->unit) && !child->is_overdue;
 }
 
-/* ---- the socket ---- */
+/* ---- frames ---- */
 
 static void on_socket(Watch *watch, uint32_t events) {
     ScriptChild *child = CONTAINER_OF(watch, ScriptChild, watch);
@@ -183,6 +184,11 @@ static bool send_frame(ScriptChild *child, ScriptFrameType type, Slice body) {
     bool has_waited = false;
 
     script_head_put(head, type, body.len);
+    if (child->has_answered) {
+        handoff_open(&child->handoffs->of_server);
+        if (handoff_put(&child->handoffs->of_child, first, body))
+            return true;
+    }
     while (first.len + body.len) {
         struct iovec parts[] = {{(void *)first.ptr, first.len}, {(void *)body.ptr, body.len}};
         const ssize_t n = sendmsg(
@@ -203,11 +209,31 @@ static bool send_frame(ScriptChild *child, ScriptFrameType type, Slice body) {
     return !has_waited || watch_change(child->home, &child->watch, EPOLLIN | EPOLLET) == OK;
 }
 
+/* The worker waits as long as it would run the script itself in one turn. A later answer comes on
+ * the socket. The wait counts for the turn, but not as the script's CPU time. */
+static void take_from_handoff(ScriptChild *child) {
+    const uint64_t began_ns = clock_mono_ns();
+    char *to = buf_reserve(&child->input, HANDOFF_BYTES_MAX);
+
+    child->input.len =
+        handoff_take(&child->handoffs->of_server, WORK_US_MAX * NS_PER_US, to, HANDOFF_BYTES_MAX);
+    child->unit->work_us += (clock_mono_ns() - began_ns) / NS_PER_US;
+}
+
+static size_t frame_size(const Buf *input) {
+    return SCRIPT_HEAD_BYTES +
+           (input->len < SCRIPT_HEAD_BYTES ? 0 : (size_t)bytes_get_u32(input->ptr));
+}
+
 static bool receive_frame(ScriptChild *child, ScriptFrame *out_frame) {
     Buf *input = &child->input;
-    size_t size = SCRIPT_HEAD_BYTES;
 
     buf_reset(input);
+    if (child->has_answered)
+        take_from_handoff(child);
+    size_t size = frame_size(input);
+    if (input->len && input->len != size)
+        return false;
     while (input->len < size) {
         if (!child->is_readable) {
             if (!await(child))
@@ -224,8 +250,7 @@ static bool receive_frame(ScriptChild *child, ScriptFrame *out_frame) {
         }
         child->is_readable = n > 0 && ((size_t)n == room || child->has_hung_up);
         input->len += n > 0 ? (size_t)n : 0;
-        if (input->len >= SCRIPT_HEAD_BYTES)
-            size = SCRIPT_HEAD_BYTES + (size_t)bytes_get_u32(input->ptr);
+        size = frame_size(input);
         /* An honest child has the whole frame in its memory. */
         if (size > child->memory_bytes || input->len > size)
             return false;
@@ -346,13 +371,16 @@ static bool start_process(ScriptChild *child) {
 
     if (!has_memory_for(child, SCRIPT_FIRST_MEMORY_BYTES) || !take_place(child, limit))
         return false;
-    child->process = side_process_start(child->home, PROGRAM, SCRIPT_PROTOCOL, &child->watch.fd);
+    child->process = side_process_start(child->home, PROGRAM, SCRIPT_PROTOCOL,
+                                        sizeof(ScriptHandoffs), &child->watch.fd);
     if (!child->process) {
         (void)atomic_count_sub(&children, 1);
-        unit_fail(child->unit, "ERR the server cannot open a socket for scripts: %s",
+        unit_fail(child->unit,
+                  "ERR the server cannot open a socket and shared memory for scripts: %s",
                   strerrordesc_np(errno));
         return false;
     }
+    child->handoffs = side_process_shared_memory(child->process);
     child->is_readable = child->has_hung_up = child->has_answered = false;
     child->started_ns = child->home->now_ns;
     child->memory_bytes = SCRIPT_FIRST_MEMORY_BYTES;

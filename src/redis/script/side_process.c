@@ -7,6 +7,7 @@
 #include <spawn.h>
 #include <stdlib.h>
 #include <sys/auxv.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -22,7 +23,10 @@ struct SideProcess {
     OffloadJob start, end;
     const char *program, *argument;
     int socket; /* It is the program's end. */
-    Buf path;   /* It may be read once error is set. */
+    int shared_fd;
+    void *shared;
+    size_t shared_bytes;
+    Buf path; /* It may be read once error is set. */
     AtomicCount pid, error;
 };
 
@@ -52,7 +56,9 @@ static int spawn(SideProcess *process, pid_t *out_pid) {
         return error;
     error = posix_spawn_file_actions_adddup2(&actions, process->socket, STDIN_FILENO);
     if (!error)
-        error = posix_spawn_file_actions_addclosefrom_np(&actions, STDIN_FILENO + 1);
+        error = posix_spawn_file_actions_adddup2(&actions, process->shared_fd, STDOUT_FILENO);
+    if (!error)
+        error = posix_spawn_file_actions_addclosefrom_np(&actions, STDOUT_FILENO + 1);
     if (!error)
         error = posix_spawn(out_pid, path, &actions, NULL,
                             (char *[]){path, (char *)process->argument, NULL}, (char *[]){NULL});
@@ -68,6 +74,7 @@ static void run_start(OffloadJob *job) {
     atomic_count_publish(&process->pid, error ? 0 : (uint64_t)pid);
     atomic_count_publish(&process->error, (uint64_t)error);
     (void)close(process->socket);
+    (void)close(process->shared_fd);
 }
 
 static pid_t pid_of(const SideProcess *process) {
@@ -81,27 +88,54 @@ static void run_end(OffloadJob *job) {
     if (pid && kill(pid, SIGKILL) == 0)
         while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
             continue;
+    (void)munmap(process->shared, process->shared_bytes);
     buf_done(&process->path);
     mem_free(process);
 }
 
+/* The seals keep the program from cutting the memory off, which would be a SIGBUS here. */
+static void *map_shared(int fd, size_t bytes) {
+    return fd >= 0 && ftruncate(fd, (off_t)bytes) == 0 &&
+                   fcntl(fd, F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL) == 0
+               ? mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_POPULATE, fd, 0)
+               : MAP_FAILED;
+}
+
 SideProcess *side_process_start(Worker *home, const char *program, const char *argument,
-                                int *out_socket) {
+                                size_t shared_bytes, int *out_socket) {
     int ends[2];
 
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
         return NULL;
+    const int shared_fd = memfd_create(program, MFD_CLOEXEC | MFD_ALLOW_SEALING);
+    void *shared = map_shared(shared_fd, shared_bytes);
+    if (shared == MAP_FAILED) {
+        const int error = errno;
+        if (shared_fd >= 0)
+            (void)close(shared_fd);
+        (void)close(ends[0]);
+        (void)close(ends[1]);
+        errno = error;
+        return NULL;
+    }
     (void)fcntl(ends[0], F_SETFL, O_NONBLOCK);
     SideProcess *process = mem_alloc(sizeof *process);
     *process = (SideProcess){.start = {.run = run_start, .home = home},
                              .end = {.run = run_end, .home = home},
                              .program = program,
                              .argument = argument,
-                             .socket = ends[1]};
+                             .socket = ends[1],
+                             .shared_fd = shared_fd,
+                             .shared = shared,
+                             .shared_bytes = shared_bytes};
     open_parent();
     offload_submit(parent, &process->start);
     *out_socket = ends[0];
     return process;
+}
+
+void *side_process_shared_memory(const SideProcess *process) {
+    return process->shared;
 }
 
 void side_process_end(SideProcess *process) {

@@ -1,6 +1,6 @@
 /* SideProcess: a program from the folder of this one, which runs with an empty environment and with
- * a socket as its standard input and only descriptor. No function here blocks: one thread, which
- * lives as long as this process, starts all such programs and collects them. */
+ * two descriptors: 0 is a socket, and 1 is memory that both share. No function here blocks: one
+ * thread, which lives as long as this process, starts all such programs and collects them. */
 #pragma once
 
 #include "base/buf.h"
@@ -9,9 +9,12 @@
 typedef struct SideProcess SideProcess;
 
 /* Both texts are static. *out_socket does not block, and belongs to the caller. The other end is
- * closed if the program cannot be started. NULL means that there is no socket: see errno. */
+ * closed if the program cannot be started. NULL means that there is no socket or no shared memory:
+ * see errno. */
 SideProcess *side_process_start(Worker *home, const char *program, const char *argument,
-                                int *out_socket);
+                                size_t shared_bytes, int *out_socket);
+/* It is zeroed at first, and the program can change it at any time. */
+void *side_process_shared_memory(const SideProcess *process);
 /* This kills the program, and frees process. */
 void side_process_end(SideProcess *process);
 
