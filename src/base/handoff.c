@@ -1,6 +1,7 @@
 #include "base/handoff.h"
 
 #include <linux/futex.h>
+#include <sched.h>
 #include <string.h>
 #include <sys/syscall.h>
 #include <time.h>
@@ -25,14 +26,35 @@ bool handoff_put(Handoff *handoff, Slice head, Slice body) {
         memcpy(handoff->bytes, head.ptr, head.len);
     if (fits && body.len)
         memcpy(handoff->bytes + head.len, body.ptr, body.len);
+    __atomic_store_n(&handoff->sender_cpu, sched_getcpu(), __ATOMIC_RELAXED);
     const uint32_t before = swap_state(handoff, fits ? FULL + (uint32_t)len : CLOSED);
     if (before == AWAITED)
         (void)syscall(SYS_futex, &handoff->state, FUTEX_WAKE, 1, NULL, NULL, 0);
     return fits && (before == OPEN || before == AWAITED);
 }
 
+static int64_t now_ns(void) {
+    struct timespec now;
+
+    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    return now.tv_sec * 1000000000 + now.tv_nsec;
+}
+
+/* Waking a process on another core costs both about as much as this spins. On the same core,
+ * spinning would only keep the sender from running. */
+static void spin(const Handoff *handoff) {
+    enum { SPIN_NS_MAX = 30000 };
+
+    if (__atomic_load_n(&handoff->sender_cpu, __ATOMIC_RELAXED) == sched_getcpu())
+        return;
+    const int64_t end_ns = now_ns() + SPIN_NS_MAX;
+    while (__atomic_load_n(&handoff->state, __ATOMIC_RELAXED) == OPEN && now_ns() < end_ns)
+        continue;
+}
+
 /* However the wait ends, the second swap decides which way the message takes. */
 size_t handoff_take(Handoff *handoff, uint32_t wait_ns, char *to, size_t room) {
+    spin(handoff);
     uint32_t state = swap_state(handoff, AWAITED);
 
     if (state == OPEN) {

@@ -10,10 +10,11 @@
 
 #include "base/slice.h"
 
-enum { HANDOFF_BYTES_MAX = 16 * 1024 - sizeof(uint32_t) };
+enum { HANDOFF_BYTES_MAX = 16 * 1024 - 2 * sizeof(uint32_t) };
 
 typedef struct Handoff {
     uint32_t state;
+    int32_t sender_cpu; /* The last message came from that core. */
     char bytes[HANDOFF_BYTES_MAX];
 } Handoff;
 

@@ -34,22 +34,23 @@ enum {
 #define KILL           BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_KILL_PROCESS)
 #define IF(value, len) BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, value, 0, len)
 #define REQUIRE(field, value) LOAD(field), BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, value, 1, 0), KILL
+#define EITHER(field, a, b)   LOAD(field), IF(a, 1), ALLOW, IF(b, 1), ALLOW, KILL
 
-enum { REQUIRE_LEN = 3 };
+enum { REQUIRE_LEN = 3, EITHER_LEN = 6 };
 
 // clang-format off
 static struct sock_filter filter[] = {
     REQUIRE(arch, OWN_ARCH),
     LOAD(nr),
-    IF(SYS_futex, 6), LOAD(args[1]), IF(FUTEX_WAIT, 1), ALLOW, IF(FUTEX_WAKE, 1), ALLOW, KILL,
+    IF(SYS_futex, EITHER_LEN), EITHER(args[1], FUTEX_WAIT, FUTEX_WAKE),
     IF(SYS_read, 1), ALLOW, /* The socket is the only descriptor. */
     IF(SYS_write, 1), ALLOW,
     IF(SYS_brk, 1), ALLOW,
     IF(SYS_munmap, 1), ALLOW,
     IF(SYS_mremap, 1), ALLOW,
     IF(SYS_exit_group, 1), ALLOW,
-    IF(SYS_clock_gettime, REQUIRE_LEN + 1),
-    REQUIRE(args[0], CLOCK_PROCESS_CPUTIME_ID), ALLOW,
+    IF(SYS_getcpu, 1), ALLOW,
+    IF(SYS_clock_gettime, EITHER_LEN), EITHER(args[0], CLOCK_PROCESS_CPUTIME_ID, CLOCK_MONOTONIC),
     IF(SYS_mmap, 2 * REQUIRE_LEN + 1),
     REQUIRE(args[2], PROT_READ | PROT_WRITE),
     REQUIRE(args[3], MAP_PRIVATE | MAP_ANONYMOUS), ALLOW,
