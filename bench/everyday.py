@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """What applications call all day, by the Go client on three replicas, beside nats-server. Needs Go.
 
-nats-server keeps its defaults, and so acknowledges messages without a sync."""
+nats-server runs twice: with its defaults, where it acknowledges messages without a sync, and at
+equal safety, with sync_interval: always."""
 
 import argparse
 import json
@@ -12,11 +13,15 @@ from functools import partial
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
-from harness import ROOT, Figures, Server, Wire, ask, started, stretched, until
+from harness import ROOT, Figures, Server, Wire, ask, build_go, started, stretched, until
 
 # So long that the rest of a call's time is small beside one sync, or one round trip.
 COUNTING_DELAY_US = 100_000
 COUNTING_WORDS = ("-time", "0s", "-least", "7")
+NO_SYNC, SYNC = "nats-server", "nats-server with syncs"
+PEER_SETTINGS = {NO_SYNC: "", SYNC: "sync_interval: always"}
+
+Calls = dict[str, Figures]  # by their names
 
 
 class Bench:
@@ -25,8 +30,7 @@ class Bench:
         self.generator = generator
         self.has_failed = False
 
-    def call(self, servers: list[Server], *words: str) -> dict[str, Figures]:
-        """Returns the figures of the calls by their names."""
+    def call(self, servers: list[Server], *words: str) -> Calls:
         urls = ",".join(f"nats://127.0.0.1:{server.port}" for server in servers)
         command = [str(self.generator), "-servers", urls, "-only", self.options.only, *words]
         done = subprocess.run(command, stdout=subprocess.PIPE, text=True)
@@ -34,15 +38,15 @@ class Bench:
         rows = map(json.loads, done.stdout.splitlines())
         return {row.pop("name"): row for row in rows}
 
-    def run(self, binary: str, delay_us: int, *words: str) -> dict[str, Figures]:
+    def run(self, binary: str, delay_us: int, *words: str, jetstream: str = "") -> Calls:
         env = {}
         if delay_us:
             library = str(self.options.slow_disk.resolve())
             env = {"LD_PRELOAD": library, "DISK_DELAY_US": str(delay_us)}
-        with started(binary, 3, "", env=env) as servers:
+        with started(binary, 3, jetstream, env=env) as servers:
             return self.call(servers, *words)
 
-    def run_far_apart(self) -> dict[str, Figures]:
+    def run_far_apart(self) -> Calls:
         """The client's server leads the catalog and the streams."""
         with stretched(self.options.binary, COUNTING_DELAY_US / 1e6) as (cluster, _):
             leader = cluster[cluster["n1"].get("/jsz")["meta_cluster"]["leader"]]
@@ -56,26 +60,20 @@ class Bench:
         """The servers take turns, so that a busy moment of the machine does not decide."""
         words = ["-clients", str(clients), "-time", f"{self.options.time}s"]
         peer = Bench(self.options, self.generator)  # its failures do not decide the exit code
-        their_runs: list[dict[str, Figures]] = []
-        our_runs: dict[int, list[dict[str, Figures]]] = {us: [] for us in self.options.delay_us}
+        delays = self.options.delay_us
+        # The delay cannot be added to a program in Go, so only the plain disk has equal safety.
+        peers = [NO_SYNC, *[SYNC] * (0 in delays)] if self.options.other else []
+        their_runs: dict[str, list[Calls]] = {name: [] for name in peers}
+        our_runs: dict[int, list[Calls]] = {delay_us: [] for delay_us in delays}
         for _ in range(self.options.rounds):
-            if self.options.other:
-                their_runs.append(peer.run(self.options.other, 0, *words))
+            for name, runs in their_runs.items():
+                runs.append(peer.run(self.options.other, 0, *words, jetstream=PEER_SETTINGS[name]))
             for delay_us, runs in our_runs.items():
                 runs.append(self.run(self.options.binary, delay_us, *words))
-        theirs = medians(their_runs)
         for delay_us, runs in our_runs.items():
             print(f"\nClients: {clients}. Added to each sync of Holdwater: {delay_us} µs.\n")
-            print(
-                "| Call | Holdwater, per second | p50 / p99, ms "
-                "| nats-server, per second | p50 / p99, ms | Ratio of the rates |"
-            )
-            print("|---" + "|--:" * 5 + "|")
-            for name, ours in medians(runs).items():
-                beside = "| |"
-                if other := theirs.get(name):
-                    beside = f"{cells(other)} | {ours['ops_s'] / other['ops_s']:.2f}"
-                print(f"| {name} | {cells(ours)} | {beside} |", flush=True)
+            shown = [name for name in peers if name == NO_SYNC or not delay_us]
+            print_table(medians(runs), {name: medians(their_runs[name]) for name in shown})
 
     def count(self) -> None:
         slow = self.run(self.options.binary, COUNTING_DELAY_US, *COUNTING_WORDS)
@@ -95,7 +93,7 @@ def move_leader(wire: Wire, stream: str, server: str) -> bool:
     return False
 
 
-def medians(runs: list[dict[str, Figures]]) -> dict[str, Figures]:
+def medians(runs: list[Calls]) -> Calls:
     """For each call, its run with the median rate, and the failures of all its runs."""
     result = {}
     for name in dict.fromkeys(name for run in runs for name in run):
@@ -107,6 +105,20 @@ def medians(runs: list[dict[str, Figures]]) -> dict[str, Figures]:
 def cells(figures: Figures) -> str:
     failed = f" ({figures['failed']} failed)" if figures["failed"] else ""
     return f"{figures['ops_s']:.0f}{failed} | {figures['p50_ms']:.2f} / {figures['p99_ms']:.1f}"
+
+
+def print_table(ours: Calls, peers: dict[str, Calls]) -> None:
+    heads = "".join(f" {peer}, per second | p50 / p99, ms | Ratio |" for peer in peers)
+    print(f"| Call | Holdwater, per second | p50 / p99, ms |{heads}")
+    print("|---" + "|--:" * (2 + 3 * len(peers)) + "|")
+    for name, figures in ours.items():
+        beside = "".join(
+            f" {cells(calls[name])} | {figures['ops_s'] / calls[name]['ops_s']:.2f} |"
+            if name in calls
+            else " | | |"
+            for calls in peers.values()
+        )
+        print(f"| {name} | {cells(figures)} |{beside}", flush=True)
 
 
 def main() -> None:
@@ -126,9 +138,7 @@ def main() -> None:
     if (options.count or any(options.delay_us)) and not options.slow_disk.is_file():
         sys.exit(f"{options.slow_disk} is missing: ninja -C build bench/libslow_disk.so")
     with tempfile.TemporaryDirectory() as folder:
-        bench = Bench(options, Path(folder, "everyday"))
-        build = ["go", "build", "-buildvcs=false", "-o", str(bench.generator)]
-        subprocess.run(build, cwd=ROOT / "bench/everyday", check=True)
+        bench = Bench(options, build_go("everyday", Path(folder)))
         if options.count:
             bench.count()
         else:

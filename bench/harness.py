@@ -6,19 +6,21 @@ import os
 import re
 import subprocess
 import sys
-from collections.abc import Iterator
-from contextlib import contextmanager
+import time
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from lib.cluster.regions import SuperCluster  # type: ignore[import-not-found]
 from lib.cluster.rig import Cluster, ask  # type: ignore[import-not-found]
-from lib.cluster.stretched import limit, stretched  # type: ignore[import-not-found]
+from lib.cluster.stretched import stretched  # type: ignore[import-not-found]
 from lib.server import Server, free_port, until  # type: ignore[import-not-found]
 from lib.wire import Wire  # type: ignore[import-not-found]
 
 ROOT = Path(__file__).resolve().parent.parent
 
 __all__ = [
+    "Cluster",
     "Figures",
     "Generator",
     "Server",
@@ -26,15 +28,34 @@ __all__ = [
     "Wire",
     "add_generator_options",
     "ask",
+    "build_go",
+    "cpu_us",
     "expand",
     "free_port",
-    "limit",
     "started",
     "stretched",
     "until",
 ]
 
 Figures = dict[str, float]
+
+
+def cpu_us(pids: Iterable[int]) -> float:
+    """It reads the clocks that clock_getcpuclockid names, also of children, which run scripts."""
+    total = 0.0
+    for pid in pids:
+        total += time.clock_gettime_ns(~pid << 3 | 2) / 1000
+        for path in Path(f"/proc/{pid}/task").glob("*/children"):
+            with suppress(FileNotFoundError, ProcessLookupError):  # The thread has ended.
+                total += cpu_us(map(int, path.read_text().split()))
+    return total
+
+
+def build_go(name: str, folder: Path) -> Path:
+    """Builds the program in bench/NAME into that folder."""
+    words = ["go", "build", "-buildvcs=false", "-o", str(folder / name)]
+    subprocess.run(words, cwd=ROOT / "bench" / name, check=True)
+    return folder / name
 
 
 def add_generator_options(parser: argparse.ArgumentParser, *, can_pin: bool = True) -> None:

@@ -110,7 +110,8 @@ static void put(Peer *peer, uint64_t due_ns) {
 
     peer->slots[slot] = (Slot){due_ns, peer->next_number};
     name_of(subject, option.subject, peer->next_number);
-    len = snprintf(head, sizeof head, "PUB %s _P.%u %u\r\n", subject, slot, option.size);
+    len = snprintf(head, sizeof head, "PUB %s _P.%td.%u %u\r\n", subject, peer - peers, slot,
+                   option.size);
     add(peer, head, (size_t)len);
     add(peer, payload, option.size + 2);
     peer->next_number += option.connections;
@@ -170,7 +171,7 @@ static void act(Peer *peer) {
         char *next = line_end + 1;
         if (strncmp(at, "MSG _P.", 7) == 0) {
             char *rest, *words;
-            unsigned slot = (unsigned)strtoul(at + 7, &rest, 10);
+            unsigned slot = (unsigned)strtoul(strchr(at + 7, '.') + 1, &rest, 10);
             (void)strtoul(rest, &words, 10); /* the subscription */
             size_t len = strtoul(words, NULL, 10);
             if ((size_t)(end - next) < len + 2)
@@ -206,7 +207,9 @@ static void dial(Peer *peer, unsigned index) {
     struct sockaddr_in to = {.sin_family = AF_INET,
                              .sin_port = htons((uint16_t)option.port),
                              .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    static const char hello[] = "CONNECT {\"verbose\":false}\r\nSUB _P.* 1\r\n";
+    char hello[64];
+    int hello_len =
+        snprintf(hello, sizeof hello, "CONNECT {\"verbose\":false}\r\nSUB _P.%u.* 1\r\n", index);
     int on = 1;
 
     peer->fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -224,7 +227,7 @@ static void dial(Peer *peer, unsigned index) {
     for (unsigned i = 0; i < peer->free_count; i++)
         peer->free_slots[i] = i;
     peer->next_number = index;
-    add(peer, hello, sizeof hello - 1);
+    add(peer, hello, (size_t)hello_len);
 }
 
 /* Puts what may be put; returns when the next one is due, or 0. */

@@ -21,7 +21,7 @@ from typing import Any
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
 import nats
 from harness import ROOT, Generator, add_generator_options, until
-from s3_client import MIB, PASSWORD, USER, endpoint_of
+from s3_client import MIB, PASSWORD, USER, Endpoint
 from small_machine import add_machine_options, run, small_machine
 
 # isort: split
@@ -66,7 +66,7 @@ class Bench:
         return f"a bare write beside {rate} MB/s: {ms}"
 
     def s3_upload(self) -> str:
-        endpoint, size = endpoint_of(self.servers, 1), 16 * MIB
+        endpoint, size = Endpoint(self.servers[1].s3_port), 16 * MIB
         endpoint.send([endpoint.sign("PUT", "/files")])
         lead(self.servers[0], "OBJ_files")
         count = max(1, self.chunks * CHUNK_BYTES // size)

@@ -1,6 +1,6 @@
-"""Starts Valkey and etcd on loopback, each time on a new store."""
+"""Starts Valkey, etcd and MinIO on loopback, each time on a new store."""
 
-import json
+import os
 import socket
 import subprocess
 import tempfile
@@ -11,6 +11,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from harness import free_port, until
+from lib.resp.wire import Resp  # type: ignore[import-not-found]
+from lib.s3.deployments import PASSWORD, USER  # type: ignore[import-not-found]
 
 START_S_MAX = 60
 
@@ -21,10 +23,10 @@ class Peer(NamedTuple):
 
 
 @contextmanager
-def running(words: list[str], port: int) -> Iterator[Peer]:
+def running(words: list[str], port: int, env: dict[str, str] | None = None) -> Iterator[Peer]:
     """In a temporary working directory, and without settings from the environment."""
     with tempfile.TemporaryDirectory() as folder, Path(folder, "log").open("wb") as log:
-        process = subprocess.Popen(words, cwd=folder, env={}, stdout=log, stderr=log)
+        process = subprocess.Popen(words, cwd=folder, env=env or {}, stdout=log, stderr=log)
 
         def listens() -> bool:
             if process.poll() is not None:
@@ -42,19 +44,31 @@ def running(words: list[str], port: int) -> Iterator[Peer]:
 
 @contextmanager
 def valkey(program: str, count: int) -> Iterator[list[Peer]]:
-    assert count == 1, "Valkey's replicas do not vote on a write"
-    port = free_port()
-    words = [program, "--bind", "127.0.0.1", "--port", str(port), "--save", ""]
-    # A rewrite of its log would run in a child process, whose CPU nobody counts.
+    """The first is the primary. All sync each write."""
+    words = [program, "--bind", "127.0.0.1", "--save", "", "--repl-diskless-sync-delay", "0"]
+    # A rewrite of its log would run in a child process, at a moment that decides the figures.
     words += "--appendonly yes --appendfsync always --auto-aof-rewrite-percentage 0".split()
-    with running(words, port) as peer:
-        yield [peer]
+    with ExitStack() as stack:
+        members: list[Peer] = []
+        for _ in range(count):
+            port = free_port()
+            role = ["--replicaof", "127.0.0.1", str(members[0].port)] if members else []
+            members.append(stack.enter_context(running([*words, "--port", str(port), *role], port)))
+        with Resp(members[0].port) as client:
+
+            def have_all_synced() -> bool:
+                client.ok("SET", "first", "v")
+                return bool(client.call("WAITAOF", 1, count - 1, 200)[1] == count - 1)
+
+            until(have_all_synced, "the replicas of Valkey", START_S_MAX)
+        yield members
 
 
-def is_healthy(member: Peer) -> bool:
+def answers(member: Peer, path: str) -> bool:
+    """Returns whether that page has the status 200."""
     try:
-        with urllib.request.urlopen(f"http://127.0.0.1:{member.port}/health", timeout=5) as answer:
-            return bool(json.load(answer)["health"] == "true")
+        with urllib.request.urlopen(f"http://127.0.0.1:{member.port}{path}", timeout=5):
+            return True
     except OSError:
         return False
 
@@ -72,5 +86,17 @@ def etcd(program: str, count: int) -> Iterator[list[Peer]]:
             for flag in "listen", "advertise":
                 words.append(f"--{flag}-client-urls=http://127.0.0.1:{port}")
             members.append(stack.enter_context(running(words, port)))
-        until(lambda: all(map(is_healthy, members)), "a leader of etcd", START_S_MAX)
+        until(lambda: all(answers(one, "/health") for one in members), "etcd", START_S_MAX)
         yield members
+
+
+@contextmanager
+def minio(program: str, _count: int) -> Iterator[list[Peer]]:
+    """It is always one server with one drive: a cluster of MinIO has no replicas."""
+    env = {"MINIO_ROOT_USER": USER, "MINIO_ROOT_PASSWORD": PASSWORD, "PATH": os.defpath}
+    env |= {"MINIO_BROWSER": "off", "MINIO_UPDATE": "off", "HOME": "."}
+    port = free_port()
+    words = [program, "server", "--quiet", "--address", f"127.0.0.1:{port}", "data"]
+    with running(words, port, env) as peer:
+        until(lambda: answers(peer, "/minio/health/cluster"), "MinIO", START_S_MAX)
+        yield [peer]

@@ -12,15 +12,14 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from harness import Server, Wire, until
+from harness import Server, Wire, cpu_us, until
 
 GROUPS = 10  # the generator's subjects are js.GROUP.NUMBER
 PROBE_GAP_S = 0.01
 
 
 def cpu_ms(servers: list[Server]) -> float:
-    """By the CPU clocks of the processes, as clock_getcpuclockid names them."""
-    return sum(time.clock_gettime_ns(~server.process.pid << 3 | 2) for server in servers) / 1e6
+    return cpu_us(server.process.pid for server in servers) / 1000
 
 
 def longest_ms(server: Server, probe: Callable[[Wire], Any], is_over: threading.Event) -> float:

@@ -30,16 +30,22 @@ static void run_push(void) {
     run_consume(false);
 }
 
+static void run_bucket(void) {
+    control_open();
+    create_bucket();
+}
+
 static const struct {
     const char *name;
     void (*run)(void);
 } workloads[] = {
-    {"pubsub", run_pubsub},   {"reqrep", run_reqrep}, {"jspub", run_jspub},
-    {"kvput", run_kvput},     {"kvget", run_kvget},   {"kvcas", run_kvcas},
-    {"kvwatch", run_kvwatch}, {"info", run_info},     {"pull", run_pull},
-    {"push", run_push},       {"replay", run_replay}, {"objput", run_objput},
-    {"objget", run_objget},   {"storm", run_storm},   {"idle", run_idle},
-    {"submem", run_submem},   {"scan", run_scan},
+    {"pubsub", run_pubsub},     {"reqrep", run_reqrep}, {"jspub", run_jspub},
+    {"kvput", run_kvput},       {"kvget", run_kvget},   {"kvcas", run_kvcas},
+    {"kvwatch", run_kvwatch},   {"info", run_info},     {"pull", run_pull},
+    {"push", run_push},         {"replay", run_replay}, {"objput", run_objput},
+    {"objget", run_objget},     {"storm", run_storm},   {"idle", run_idle},
+    {"submem", run_submem},     {"scan", run_scan},     {"bucket", run_bucket},
+    {"objstore", run_objstore},
 };
 
 int main(int argc, char **argv) {

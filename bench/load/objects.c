@@ -14,15 +14,22 @@
 
 static uint64_t object_bytes;
 
+void run_objstore(void) {
+    char name[64], subjects[128];
+    control_open();
+    snprintf(name, sizeof name, "OBJ_%s", options.name);
+    snprintf(subjects, sizeof subjects, "\"$O.%s.C.>\",\"$O.%s.M.>\"", options.name, options.name);
+    create_stream(name, subjects,
+                  ",\"discard\":\"new\",\"allow_rollup_hdrs\":true,\"allow_direct\":true");
+}
+
 void run_objput(void) {
     if (options.size == 128)
         options.size = 131072;
-    control_open();
+    run_objstore();
     init_value();
-    char n[64], s[128], nuid[32];
+    char n[64], nuid[32];
     snprintf(n, sizeof n, "OBJ_%s", options.name);
-    snprintf(s, sizeof s, "\"$O.%s.C.>\",\"$O.%s.M.>\"", options.name, options.name);
-    create_stream(n, s, ",\"discard\":\"new\",\"allow_rollup_hdrs\":true,\"allow_direct\":true");
     snprintf(nuid, sizeof nuid, "NUID%016" PRIx64, now_ns());
     subject_prefix_len =
         snprintf(subject_prefix, sizeof subject_prefix, "$O.%s.C.%s", options.name, nuid);
@@ -70,12 +77,9 @@ void run_objget(void) {
         options.size = 131072;
     read_buffer_size = 1 << 20;
     uint64_t n = options.n ? options.n : 2000;
-    control_open();
+    run_objstore();
     init_value();
-    char nm[64], s[256], b[1024];
-    snprintf(nm, sizeof nm, "OBJ_%s", options.name);
-    snprintf(s, sizeof s, "\"$O.%s.C.>\",\"$O.%s.M.>\"", options.name, options.name);
-    create_stream(nm, s, ",\"discard\":\"new\",\"allow_rollup_hdrs\":true,\"allow_direct\":true");
+    char s[256], b[1024];
     subject_prefix_len =
         snprintf(subject_prefix, sizeof subject_prefix, "$O.%s.C.NUIDX", options.name);
     is_obj = true;

@@ -19,6 +19,10 @@ static void on_delivery(Conn *c, Message *m) {
     int s = c->idx - first_sub;
     if (s < 0 || s >= options.subs)
         return;
+    if (m->subject[0] == 'r') {
+        c->is_ready = true;
+        return;
+    }
     uint64_t a[2];
     memcpy(a, m->payload, 16);
     int p = a[0] >> 48;
@@ -44,6 +48,22 @@ static void subscribe_all(Conn **sc) {
             subscribe(sc[i], b, NULL, k + 1);
         }
         conn_ping(sc[i]);
+    }
+}
+
+/* A subscription reaches the other servers a little after its own has confirmed it. */
+static void await_interest(Conn **pc, Conn **sc) {
+    for (int i = 0; i < options.pubs * options.subs; i++) {
+        Conn *publisher = pc[i / options.subs], *subscriber = sc[i % options.subs];
+        char subject[32];
+        int len = snprintf(subject, sizeof subject, "ready.%d", i);
+        subscriber->is_ready = false;
+        subscribe(subscriber, subject, NULL, options.subjects + 1 + i);
+        for (double end = now_s() + 30; !subscriber->is_ready; loop_ns(1000000)) {
+            if (now_s() > end)
+                die("a subscription has not reached the publisher's server");
+            publish(publisher, subject, len, NULL, 0, NULL, 0, "", 0);
+        }
     }
 }
 
@@ -132,6 +152,8 @@ void run_pubsub(void) {
     first_sub = options.subs ? sc[0]->idx : 0;
     on_msg = on_delivery;
     subscribe_all(sc);
+    if (options.spread)
+        await_interest(pc, sc);
     char hd[64];
     int hl = snprintf(hd, sizeof hd, "PUB bb.00000 %d\r\n", payload_size),
         ms = hl + payload_size + 2;

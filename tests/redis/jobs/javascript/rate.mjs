@@ -1,4 +1,4 @@
-// For bench/jobs.py: rate.mjs URL JOBS CONCURRENCY prints how many jobs BullMQ adds, and then finishes, in a second.
+// For bench/table.py: rate.mjs URL JOBS CONCURRENCY prints how many jobs BullMQ adds, and then finishes, in a second.
 import { Queue, Worker } from "bullmq";
 
 const connection = { url: process.argv[2] };

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"log"
 	"slices"
 	"strings"
@@ -9,8 +8,6 @@ import (
 
 	etcd "go.etcd.io/etcd/client/v3"
 )
-
-var background = context.Background()
 
 // dialLeader spares etcd the hop from a follower.
 func dialLeader() *etcd.Client {
@@ -53,14 +50,14 @@ func etcdPut() figures {
 	client := dialLeader()
 	revision := func() int { return int(must(client.Get(background, "none")).Header.Revision) }
 	before := revision()
-	result, puts := inParallel(*window, func(_, key int) { must(client.Do(background, put(key, 0))) })
+	result, puts := inParallel(*conns**window, 1, func(_, key int) { must(client.Do(background, put(key, 0))) })
 	expect("new revisions", revision()-before, puts)
 	return result
 }
 
 func etcdGet() figures {
 	client := filledEtcd()
-	result, _ := inParallel(*window, func(_, key int) { get(client, key) })
+	result, _ := inParallel(*conns**window, 1, func(_, key int) { get(client, key) })
 	return result
 }
 
@@ -69,7 +66,7 @@ func etcdSwap() figures {
 	for len(clients) < *conns {
 		clients = append(clients, dialLeader())
 	}
-	result, wins := inParallel(*conns, func(client, key int) {
+	result, wins := inParallel(*conns, 1, func(client, key int) {
 		for c := clients[client]; ; {
 			old, revision := get(c, key)
 			unchanged := etcd.Compare(etcd.ModRevision(string(keyName(key))), "=", revision)
@@ -84,5 +81,17 @@ func etcdSwap() figures {
 		sum += counter
 	}
 	expect("the sum of the counters", sum, wins)
+	return result
+}
+
+func etcdTransact() figures {
+	client := dialLeader()
+	result, _ := inParallel(*conns, 1, func(_, first int) {
+		puts := make([]etcd.Op, *batch)
+		for i := range puts {
+			puts[i] = put(first+i, 0)
+		}
+		expect("puts of a transaction", len(must(client.Txn(background).Then(puts...).Commit()).Responses), *batch)
+	})
 	return result
 }

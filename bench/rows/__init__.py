@@ -1,0 +1,1 @@
+"""The rows of table.py: one file for each interface, and what they share."""
