@@ -452,6 +452,11 @@ bool link_is_congested(const PeerLink *link) {
     return link->was_congested;
 }
 
+/* A simulated link has no limit. */
+bool link_is_half_full(const PeerLink *link) {
+    return false;
+}
+
 bool link_is_draining(PeerLink *link) {
     return false;
 }
