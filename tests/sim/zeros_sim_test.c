@@ -7,7 +7,8 @@
 
 #include "clock_sim.h"
 #include "disk_sim.h"
-#include "store/log/log.h"
+#include "store/format/path.h"
+#include "store/log/log_private.h"
 
 enum {
     SEGMENT_BYTES = 4 * 1024 * 1024,
@@ -23,6 +24,9 @@ enum {
 
 static LogOptions options;
 static uint64_t found, acknowledged;
+static bool makes_spares_early;  /* as the log thread does */
+static DiskSimWrites awaited;    /* before the commits were handed back */
+static uint64_t unawaited_bytes; /* after that */
 
 static void on_record(void *cookie, const Record *record, LogPosition at, uint64_t damaged_bytes) {
     assert_int_equal(damaged_bytes, 0);
@@ -30,6 +34,10 @@ static void on_record(void *cookie, const Record *record, LogPosition at, uint64
 }
 
 static void on_done(Worker *home, WriteBatch *batch) {
+    const DiskSimWrites writes = disk_sim_take_writes();
+    awaited.bytes += writes.bytes;
+    awaited.zeroed_bytes += writes.zeroed_bytes;
+    awaited.into_unwritten += writes.into_unwritten;
     acknowledged += batch->status == OK;
 }
 
@@ -49,13 +57,16 @@ static Log *new_log(uint64_t seed, uint64_t sync_interval_ns) {
     options = (LogOptions){
         .dir = "/store", .segment_bytes = SEGMENT_BYTES, .sync_interval_ns = sync_interval_ns};
     acknowledged = 0;
+    makes_spares_early = false;
     return open_log();
 }
 
-/* Returns what these commits have written. */
+/* Returns the writes that these commits have waited for. */
 static DiskSimWrites commit(Log *log, unsigned count, size_t payload_len, uint64_t pause_ms) {
     static const char payload[LAP_BYTES] = "some";
     (void)disk_sim_take_writes();
+    awaited = (DiskSimWrites){0};
+    unawaited_bytes = 0;
     for (unsigned i = 0; i < count && !disk_sim_is_stopped(); i++) {
         Record record = {.type = RECORD_PUBLISH,
                          .group = 1,
@@ -66,12 +77,15 @@ static DiskSimWrites commit(Log *log, unsigned count, size_t payload_len, uint64
                             .record_count = 1,
                             .done = on_done};
         record_write(&record, shared_bytes(batch.bytes));
+        if (makes_spares_early && log_spare_count(log) == 0 && !log_is_failed(log))
+            log_ask_for_spare(log, 0);
         log_submit(log, &batch);
         log_commit_now(log);
+        unawaited_bytes += disk_sim_take_writes().bytes;
         shared_unref(batch.bytes);
         clock_sim_move(pause_ms * NS_PER_MS);
     }
-    return disk_sim_take_writes();
+    return awaited;
 }
 
 static void end(Log *log) {
@@ -194,6 +208,90 @@ static void zeros_cost_no_block_in_a_power_cut(void **state) {
     end(log);
 }
 
+/* The head has only just begun. It and the spare are only allocated. */
+static Log *new_fast_log(uint64_t seed, uint64_t sync_interval_ns) {
+    Log *log = new_log(seed, sync_interval_ns);
+    (void)commit(log, SMALL_PER_SEGMENT + 1, SMALL_BYTES, FAST_MS);
+    makes_spares_early = true;
+    log_ask_for_spare(log, 0);
+    return log;
+}
+
+static void the_helper_zeroes_the_next_segment_in_step_with_a_fast_log(void **state) {
+    Log *log = new_fast_log(1, 0);
+    for (unsigned i = 1; i < SMALL_PER_SEGMENT; i++) {
+        (void)commit(log, 1, SMALL_BYTES, FAST_MS);
+        assert_in_range(unawaited_bytes, 0, 2 * PAGE_BYTES);
+    }
+    DiskSimWrites writes = commit(log, 2 * SMALL_PER_SEGMENT, SMALL_BYTES, FAST_MS);
+    assert_int_equal(writes.into_unwritten, 0);
+    assert_int_equal(writes.zeroed_bytes, 0);
+    assert_int_equal(writes.bytes, 2 * SEGMENT_BYTES);
+    assert_int_equal(unawaited_bytes, 2 * SEGMENT_BYTES);
+    log_close(log);
+    end(open_log());
+}
+
+static void the_helper_writes_no_zeros_that_are_not_needed(void **state) {
+    Log *log = new_fast_log(1, 0);
+    (void)commit(log, 2 * LARGE_PER_SEGMENT, LARGE_BYTES, FAST_MS);
+    assert_int_equal(unawaited_bytes, 0);
+    end(log);
+
+    log = new_fast_log(1, 60 * (uint64_t)NS_PER_S);
+    (void)commit(log, 2 * SMALL_PER_SEGMENT, SMALL_BYTES, FAST_MS);
+    assert_int_equal(unawaited_bytes, 0);
+    end(log);
+
+    log = new_log(1, 0); /* a slow log gets its spares with zeros */
+    makes_spares_early = true;
+    (void)commit(log, 2 * SMALL_PER_SEGMENT, SMALL_BYTES, SLOW_MS);
+    assert_int_equal(unawaited_bytes, 0);
+    end(log);
+}
+
+static void a_late_piece_does_not_lengthen_a_spare_that_was_cut(void **state) {
+    Log *log = new_fast_log(1, 0);
+    const Segment *spare = log_spare_at(log, 0);
+    CLEANUP(path_free) char *path = path_numbered(log->log_dir, "spare.", spare->number, "");
+    assert_int_equal(mailbox_open(&log->box), OK);
+    assert_int_equal(mailbox_open(&log->helper_box), OK);
+    log->is_threaded = true;
+    log_zeros_keep_step(log, LARGE_BYTES);
+    log->is_threaded = false;
+    Mail *piece = mailbox_take(log->helper_box);
+    assert_non_null(piece);
+
+    log_cut_spare(log, spare, PAGE_BYTES);
+    piece->arrive(NULL, piece);
+    (void)commit(log, 10, SMALL_BYTES, FAST_MS);
+    uint64_t bytes;
+    (void)disk_sim_bytes(path, &bytes);
+    assert_int_equal(bytes, PAGE_BYTES);
+    assert_int_equal(log->jobs_out, 0);
+    mailbox_close(log->helper_box);
+    end(log);
+}
+
+/* open_log compares. Each call around the change of segments fails once, or is the last one. */
+static void pieces_cost_no_block_in_a_failure_or_a_power_cut(void **state) {
+    enum { CALLS = 30, COMMITS_LEFT = 4 };
+    for (unsigned run = 0; run < 2 * CALLS; run++) {
+        Log *log = new_fast_log(run, 0);
+        (void)commit(log, SMALL_PER_SEGMENT - 1 - COMMITS_LEFT, SMALL_BYTES, FAST_MS);
+        assert_int_equal(unawaited_bytes, SEGMENT_BYTES);
+        if (run < CALLS)
+            disk_sim_stop_after(1 + run);
+        else
+            disk_sim_fail_after(1 + run - CALLS);
+        (void)commit(log, CALLS, SMALL_BYTES, FAST_MS);
+        disk_sim_stop_now();
+        log_close(log);
+        disk_sim_power_cut();
+        end(open_log());
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(commits_of_a_slow_log_find_zeros_everywhere),
@@ -206,6 +304,10 @@ int main(void) {
         cmocka_unit_test(small_commits_get_their_zeros_after_a_restart_too),
         cmocka_unit_test(with_sync_interval_a_fast_log_writes_no_zeros),
         cmocka_unit_test(zeros_cost_no_block_in_a_power_cut),
+        cmocka_unit_test(the_helper_zeroes_the_next_segment_in_step_with_a_fast_log),
+        cmocka_unit_test(the_helper_writes_no_zeros_that_are_not_needed),
+        cmocka_unit_test(a_late_piece_does_not_lengthen_a_spare_that_was_cut),
+        cmocka_unit_test(pieces_cost_no_block_in_a_failure_or_a_power_cut),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

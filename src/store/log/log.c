@@ -33,6 +33,7 @@ Status log_open_dir(const LogOptions *options, Log **out_log) {
     log->bad_dir = path_join(log->dir, "bad");
     log->share = disk_share_new();
     log->try_lock = try_lock_new();
+    log_zeros_init(&log->zeros);
     log->live = atomic_count_table_new();
     log->dead = atomic_count_table_new();
     log->sizes = atomic_count_table_new();
@@ -111,6 +112,7 @@ void log_close(Log *log) {
     log_cipher_close(log);
     disk_share_unref(log->share);
     try_lock_free(log->try_lock);
+    log_zeros_done(&log->zeros);
     vec_done(&log->segments);
     log_spares_done(log);
     vec_done(&log->hold.segments);

@@ -380,6 +380,7 @@ static void log_commit_block(Log *log) {
         sync_now(log);
     give_back(log, &commit, OK);
     log_publish_head(log);
+    log_zeros_keep_step(log, block_bytes(head.body_len));
 }
 
 /* --- on a worker --- */

@@ -6,15 +6,24 @@
 #include "store/log/log_private.h"
 #include "store/log/log_space.h"
 
-typedef enum JobKind { JOB_MAKE, JOB_REMOVE, JOB_WIPE, JOB_SYNC, JOB_RESUME, JOB_STOP } JobKind;
+typedef enum JobKind {
+    JOB_MAKE,
+    JOB_ZEROS,
+    JOB_REMOVE,
+    JOB_WIPE,
+    JOB_SYNC,
+    JOB_RESUME,
+    JOB_STOP
+} JobKind;
 
 typedef struct HelperJob {
     Mail mail;
     Log *log;
     JobKind kind;
-    char *path;       /* JOB_MAKE, JOB_REMOVE, JOB_WIPE */
+    char *path;       /* JOB_MAKE, JOB_ZEROS, JOB_REMOVE, JOB_WIPE */
     Segment spare;    /* JOB_MAKE, JOB_REMOVE, JOB_WIPE */
     DiskZeros zeros;  /* JOB_MAKE */
+    ZerosPiece piece; /* JOB_ZEROS; its offset comes back as that of the next one */
     DiskFile *file;   /* JOB_SYNC */
     bool is_last_use; /* JOB_SYNC: close the file */
     uint64_t number;  /* JOB_SYNC: newest block that it makes durable */
@@ -55,6 +64,9 @@ static void job_run(HelperJob *job) {
             LOG_DEBUG("unfinished segment not removed", "path=%s", job->path);
         refresh_free_bytes(job->log, job->spare.bytes);
         break;
+    case JOB_ZEROS:
+        job->piece.offset = log_zeros_write_piece(job->log, job->path, job->piece);
+        break;
     case JOB_REMOVE:
         job->status = remove_file(job->log, job->path);
         refresh_free_bytes(job->log, 0);
@@ -85,13 +97,15 @@ static void job_done(Worker *here, Mail *mail) {
     log->helper_bytes -= job->spare.bytes;
     if (job->kind == JOB_MAKE)
         log_on_spare_made(log, job->spare, job->status);
+    if (job->kind == JOB_ZEROS)
+        log_zeros_on_piece(log, job->piece.offset);
     if (job->kind == JOB_REMOVE || job->kind == JOB_WIPE)
         log->wipe.jobs_out--;
     if (job->kind == JOB_REMOVE && job->status != OK)
         log_on_spare_not_removed(log, job->spare, job->status);
     if (job->kind == JOB_WIPE)
         log_on_spare_wiped(log, job->spare, job->status);
-    if (job->kind != JOB_SYNC && !log_is_failed(log))
+    if (job->kind != JOB_SYNC && job->kind != JOB_ZEROS && !log_is_failed(log))
         log_measure_space(log);
     if (job->kind == JOB_RESUME)
         log_tried_resume(log, job->status);
@@ -218,6 +232,14 @@ void log_submit_make(Log *log, Segment spare, DiskZeros zeros) {
     job->zeros = zeros;
     log_hurry_helper(log, false);
     job->path = path_numbered(log->log_dir, "spare.", spare.number, "");
+    job_submit(log, job);
+}
+
+void log_submit_zeros(Log *log, ZerosPiece piece) {
+    HelperJob *job = mem_zalloc(sizeof *job);
+    job->kind = JOB_ZEROS;
+    job->piece = piece;
+    job->path = path_numbered(log->log_dir, "spare.", piece.spare, "");
     job_submit(log, job);
 }
 

@@ -54,6 +54,7 @@ enum {
 typedef struct Segment {
     uint64_t number, bytes;
     bool is_dirty; /* of a spare: log_wipe.h */
+    bool is_new;   /* a spare that this life has made: it has never held a block */
 } Segment;
 
 /* It has left Log.segments. */
@@ -260,6 +261,7 @@ void log_helper_run(void *cookie);
 void log_hurry_helper(Log *log, bool is_hurried);
 void log_helper_stop(Log *log);
 void log_submit_make(Log *log, Segment spare, DiskZeros zeros);
+void log_submit_zeros(Log *log, ZerosPiece piece);
 void log_submit_remove(Log *log, Segment spare);
 void log_submit_wipe(Log *log, Segment spare);
 void log_submit_resume(Log *log);

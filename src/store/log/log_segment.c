@@ -105,7 +105,10 @@ static Status roll(Log *log, const Segment *next) {
         status = open_segment(log, number, &file);
     if (status != OK)
         return status;
-    status = log_cipher_begin_segment(log, number);
+    /* A commit syncs only its own bytes, and the helper has not synced its pieces of zeros. */
+    status = log->options.sync_interval_ns ? OK : disk_sync(file);
+    if (status == OK)
+        status = log_cipher_begin_segment(log, number);
     if (status != OK) {
         disk_close(file);
         return status;

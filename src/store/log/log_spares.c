@@ -40,6 +40,7 @@ void log_keep_spare(Log *log, Segment spare) {
 Segment log_take_spare(Log *log, const Segment *spare) {
     const size_t index = index_of(log, spare);
     const Segment taken = *spare;
+    log_zeros_leave_spare(log, spare->number);
     vec_remove_unordered(&log->spares, index);
     count_bytes(log);
     return taken;
@@ -87,6 +88,7 @@ static SpareFacts facts_of(const Log *log) {
 void log_cut_spare(Log *log, const Segment *spare, uint64_t bytes) {
     CLEANUP(path_free) char *path = path_numbered(log->log_dir, "spare.", spare->number, "");
     DiskFile *file;
+    log_zeros_leave_spare(log, spare->number);
     /* A segment that a power cut renames back must be whole. */
     if (disk_sync_dir(log->log_dir) != OK || disk_open(path, DISK_WRITE, &file) != OK)
         return;
@@ -159,7 +161,7 @@ void log_ask_for_spare(Log *log, uint64_t bytes_min) {
         return;
     }
     log->is_spare_coming = true;
-    Segment spare = {++log->spare_number_last, want};
+    Segment spare = {++log->spare_number_last, want, .is_new = true};
     log_submit_make(log, spare, log_zeros_for_spare(log));
 }
 

@@ -163,6 +163,30 @@ static void what_the_log_thread_committed_is_there_after_a_restart(void **state)
     log_close(log);
 }
 
+/* The helper zeroes each segment until the log takes it. */
+static void the_helper_s_zeros_overwrite_no_block(void **state) {
+    (void)state;
+    enum { COMMITS = 300 };
+    begin();
+    LogOptions opts = options();
+    opts.segment_bytes *= 4;
+    Seen seen;
+    Log *log = open_log(&opts, &seen);
+    atomic_count_set(&log->segment_max, 16 * BLOCK_ALIGN);
+    assert_int_equal(log_start(log), OK);
+    for (unsigned n = 1; n <= COMMITS; n++) {
+        submit(log, n == 1 ? opts.segment_bytes - 2 * BLOCK_ALIGN : 100, 1);
+        wait_for(n);
+    }
+    forget_last();
+    log_stop(log);
+    assert_true(log_position_segment(log_head(log)) > COMMITS / 16);
+    log_close(log);
+    log_close(open_log(&opts, &seen));
+    assert_int_equal(seen.records, COMMITS);
+    assert_int_equal(seen.damaged_bytes, 0);
+}
+
 /* As after long use: one segment keeps old messages, and very many later ones have gone. */
 static void segments_are_found_across_wide_gaps(void **state) {
     (void)state;
@@ -940,6 +964,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(what_a_helper_is_asked_when_it_has_ended_is_given_back),
         TEST(what_the_log_thread_committed_is_there_after_a_restart),
+        TEST(the_helper_s_zeros_overwrite_no_block),
         TEST(segments_are_found_across_wide_gaps),
         TEST(a_batch_that_needs_a_sync_does_not_wait_for_the_interval),
         TEST(a_source_may_skip_the_wake_for_one_durable_batch),
