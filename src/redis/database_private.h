@@ -26,6 +26,7 @@
 #include "stream/write/batch/round_entry.h"
 #include "stream/write/object/object_state.h"
 
+typedef struct KeptCollections KeptCollections;
 typedef struct Round Round;
 typedef struct Waiters Waiters;
 
@@ -118,6 +119,7 @@ struct Round {
     VEC(RoundCall) calls;
     Buf answers, receipts;
     Writes writes;
+    KeptCollections *kept; /* It is NULL unless the units run and have used a collection. */
     bool may_grow, is_flush;
     RoundAdmission admission;
     ApiError refusal; /* Its text is static. */
@@ -184,6 +186,11 @@ void unit_miss_page(Unit *unit, Slice key, uint64_t tree);
 
 /* This writes and frees the collections that the command has opened. */
 void collections_close(Unit *unit);
+
+/* ---- collection/kept.c ---- */
+
+/* The round's units have run. */
+void collections_forget(Round *round);
 
 /* ---- unit_run.c: the units of a call ---- */
 

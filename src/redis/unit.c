@@ -174,13 +174,14 @@ static bool may_be_renewed(const Round *round, Slice subject) {
            (round->phase == ROUND_IN_FLIGHT && writes_find(&round->writes, subject));
 }
 
-static Key key_of(Unit *unit, const StoredMsg *msg) {
+static Key key_of(Unit *unit, const StoredMsg *msg, uint64_t version) {
     Key key = {.message = key_message_read(unit_stream(unit), msg), .seq = msg->seq};
     const int64_t ends_ms = value_ends_ms(&key.message.value);
     const bool has_expired = ends_ms && ends_ms <= unit_now_ms(unit);
 
     if (has_expired && !unit->round && may_be_renewed(&unit->database->round, msg->subject))
         unit->state = UNIT_POSTPONED;
+    key.message.value.version = version;
     key.exists = !key.message.is_marker && !has_expired;
     return key;
 }
@@ -209,9 +210,11 @@ static Key read_key(Unit *unit, Slice subject, Need need) {
         (need == NEED_PAYLOAD || (need == NEED_COUNT && written->draft->kind == DRAFT_ONLY)))
         return (Key){.message.value.bytes = written->draft->payload, .exists = true};
     if (written)
-        return key_of(unit, &(StoredMsg){.time_ns = unit->round->time_ns,
-                                         .headers = written->draft->headers,
-                                         .payload = written->draft->payload});
+        return key_of(unit,
+                      &(StoredMsg){.time_ns = unit->round->time_ns,
+                                   .headers = written->draft->headers,
+                                   .payload = written->draft->payload},
+                      written->draft->version);
     if (!unit_look_up(unit, find_last, &last) || !last.seq)
         return (Key){0};
     if (last.slot.is_tombstone)
@@ -222,7 +225,7 @@ static Key read_key(Unit *unit, Slice subject, Need need) {
     if (!fetch(unit, last.seq))
         return (Key){0};
     return need == NEED_PAYLOAD ? (Key){.message.value.bytes = unit->read.payload, .exists = true}
-                                : key_of(unit, &unit->read);
+                                : key_of(unit, &unit->read, last.seq);
 }
 
 Key unit_read(Unit *unit, Slice subject) {

@@ -53,6 +53,8 @@ void writes_put(Writes *writes, const Stream *stream, const Record *message, Dra
     Draft *draft = new_draft(stream, message, kind);
     Written *written = writes_find(writes, message->subject);
 
+    writes->puts++;
+    draft->version = writes_last_version(writes);
     if (written)
         count_draft(writes, written->draft, -1);
     else

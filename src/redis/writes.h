@@ -17,6 +17,7 @@ typedef enum DraftKind {
 typedef struct Draft {
     Slice headers, payload;
     uint64_t bytes; /* as limits count it */
+    uint64_t version;
     DraftKind kind;
     char text[];
 } Draft;
@@ -38,6 +39,7 @@ typedef struct Writes {
     VEC(Written *) of_unit;
     uint64_t bytes, unit_bytes; /* of the drafts */
     size_t removals;
+    uint64_t puts; /* It counts the dropped ones too. */
     /* The first so many are counted, and these are their sums. */
     size_t counted;
     uint64_t replaced_bytes, replaced_messages;
@@ -48,6 +50,11 @@ void writes_done(Writes *writes);
 
 static inline Written *writes_find(const Writes *writes, Slice subject) {
     return writes->all.len ? map_get(&writes->by_subject, subject) : NULL;
+}
+
+/* The draft that was put last has it. Versions count down, so that none is a sequence. */
+static inline uint64_t writes_last_version(const Writes *writes) {
+    return UINT64_MAX - writes->puts;
 }
 
 /* This copies the message, which may borrow from the draft that it replaces. */

@@ -104,7 +104,9 @@ Collection *collection_open(Unit *unit, Slice key, CollectionType type) {
         return collection;
     collection->exists = true;
     collection->expires_ms = value.expires_ms;
-    if (!(value.tree ? load_tree(collection, &value) : load_json(collection, value.bytes)))
+    collection->version = value.version;
+    if (!collection_take_kept(collection) &&
+        !(value.tree ? load_tree(collection, &value) : load_json(collection, value.bytes)))
         fail_as_damaged(unit);
     return collection;
 }
@@ -156,6 +158,7 @@ static void save(Collection *collection) {
     Unit *unit = collection->unit;
     Buf bytes = {0};
 
+    collection->version = 0;
     if (!collection_len(collection) && collection->type != COLLECTION_STREAM) {
         (void)unit_delete(unit, collection->key);
         return;
@@ -175,6 +178,8 @@ static void save(Collection *collection) {
                       .bytes = buf_slice(&bytes),
                       .expires_ms = collection->expires_ms,
                       .tree = collection->pages ? collection->pages->id : 0});
+    collection->version = writes_last_version(&unit->round->writes);
+    collection->added_bytes = bytes.len;
     buf_done(&bytes);
 }
 
@@ -182,6 +187,8 @@ void collections_close(Unit *unit) {
     for (Collection *collection = unit->collections; collection; collection = collection->next) {
         if (collection->is_changed && !unit_has_failed(unit))
             save(collection);
+        if (collection_keep(collection))
+            collection->order = collection->names = (Tree){0};
         for (Collection *each = collection; each; each = each->replaced) {
             tree_done(&each->order);
             tree_done(&each->names);

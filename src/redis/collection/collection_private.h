@@ -21,6 +21,7 @@ struct Collection {
     CollectionType type;
     bool exists, is_changed, has_names;
     int64_t expires_ms;
+    uint64_t version; /* The key's value of that version has the same elements. 0 means none. */
     EntryId last_id;
     uint64_t seed;
     Tree order, names;
@@ -43,3 +44,8 @@ bool collection_load_element(Collection *collection, const Element *element);
 void collection_index(Collection *collection);
 /* The collection gets pages. */
 void collection_grow(Collection *collection);
+
+/* The collection is saved. True means that the round has taken its trees. */
+bool collection_keep(const Collection *collection);
+/* The collection is new, and has its version. True means that it has got the elements. */
+bool collection_take_kept(Collection *collection);

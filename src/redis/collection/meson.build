@@ -2,6 +2,7 @@
 jetstream_sources += files(
   'collection.c',
   'collection_key.c',
+  'kept.c',
   'pages.c',
   'sweep.c',
   'tree.c',

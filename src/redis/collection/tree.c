@@ -271,6 +271,7 @@ static bool change_below(Tree *tree, TreeEntry *parent, unsigned level, Change *
         return true;
     }
     node->is_changed |= change->is_new;
+    node->has_changed_child = true;
     if (change_below(tree, &node->entries[at], level - 1, change, is_first && at == 0,
                      is_last && at + 1 == len))
         split_child(tree, node, at, change->edge);

@@ -100,6 +100,9 @@ static void write_page(Buf *out, const TreeNode *node, uint64_t serial) {
 static void flush_node(Tree *tree, TreeEntry *parent, Buf *page) {
     TreeNode *node = parent->child;
 
+    if (!node->is_changed && !node->has_changed_child)
+        return;
+    node->has_changed_child = false;
     for (size_t i = 0; node->level && i < node->len; i++)
         if (node->entries[i].child)
             flush_node(tree, &node->entries[i], page);

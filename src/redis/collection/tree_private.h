@@ -17,6 +17,7 @@ typedef struct TreeNode {
     size_t len, cap;
     unsigned level; /* It is 0 for a leaf. */
     bool is_changed;
+    bool has_changed_child; /* It matters only if the node itself is unchanged. */
 } TreeNode;
 
 void *tree_alloc(Tree *tree, size_t bytes);
