@@ -72,3 +72,28 @@ def random_picks_reach_every_element(context):
         assert (
             set(client.pipeline([["SPOP", "set"], ["SADD", "set", *members]] * 300)[::2]) == members
         )
+
+
+@test(servers=(1,))
+def the_commands_of_a_round_see_what_was_kept_and_nothing_that_was_dropped(context):
+    dropped = """redis.call('lset', KEYS[1], 0, 'dropped') redis.call('rpush', KEYS[1], 'dropped')
+                 redis.call('set', 'k', string.rep('x', 1100000))"""
+    with context.start() as servers, servers.client() as client:
+        for count in 3, 3000:
+            key, rest = f"list{count}", [b"%d" % number for number in range(1, count)]
+            replies = client.pipeline(
+                [
+                    ["RPUSH", key, "first", *rest],
+                    ["LSET", key, 0, "kept"],
+                    ["EVAL", dropped, 1, key],
+                    ["LRANGE", key, 0, -1],
+                    ["RENAME", key, "other"],
+                    ["LSET", "other", 0, "renamed"],
+                    ["RENAME", "other", key],
+                    ["LINDEX", key, 0],
+                    ["LSET", key, -1, "last"],
+                ]
+            )
+            assert "max_payload" in replies[2].text
+            assert replies[3:] == [[b"kept", *rest], "OK", "OK", "OK", b"renamed", "OK"]
+            assert client.call("LRANGE", key, 0, -1) == [b"renamed", *rest[:-1], b"last"]

@@ -230,7 +230,9 @@ void collection_move_value(Unit *unit, Slice from, Slice key, const Value *value
 /* The pages are about a third of the numbers below their end. */
 uint64_t collection_value_bytes(const Value *value) {
     TreeHead head;
-    return value->bytes.len + (value->tree && tree_head_parse(value->bytes, &head)
-                                   ? head.pages_end / 3 * PAGE_BYTES_MAX
-                                   : 0);
+
+    if (!value->tree || !tree_head_parse(value->bytes, &head))
+        return value->bytes.len;
+    return value->bytes.len +
+           head.pages_end / 3 * PAGE_BYTES_MAX / (head.roots[1].len ? SCATTERED_DIVISOR : 1);
 }

@@ -128,15 +128,17 @@ static size_t entries_min(const TreeNode *node) {
     return node->level ? 2 : 1;
 }
 
-static bool is_overfull(const TreeNode *node) {
-    return node->len > entries_max(node) ||
-           (node->len >= 2 * entries_min(node) && node_bytes(node) > PAGE_BYTES_MAX);
-}
-
 /* ---- splitting ---- */
 
 /* It says whether a change was at an end of the whole tree. */
 typedef enum Edge { EDGE_NONE, EDGE_FIRST, EDGE_LAST } Edge;
+
+static bool is_overfull(const TreeNode *node, Edge edge) {
+    const size_t divisor = edge == EDGE_NONE ? SCATTERED_DIVISOR : 1;
+
+    return node->len > entries_max(node) / divisor ||
+           (node->len >= 2 * entries_min(node) && node_bytes(node) > PAGE_BYTES_MAX / divisor);
+}
 
 /* A queue grows at its ends, and would leave half of each page empty. */
 static size_t find_split(const TreeNode *node, Edge edge) {
@@ -162,7 +164,7 @@ static Slice key_between(Slice left, Slice right) {
 static void split_child(Tree *tree, TreeNode *parent, size_t at, Edge edge) {
     TreeNode *left = parent->entries[at].child;
 
-    if (!is_overfull(left))
+    if (!is_overfull(left, edge))
         return;
     const size_t kept = find_split(left, edge), moved = left->len - kept;
     TreeNode *right = tree_new_node(tree, left->level, moved + 1);
@@ -176,12 +178,12 @@ static void split_child(Tree *tree, TreeNode *parent, size_t at, Edge edge) {
         entry.key = key_between(left->entries[kept - 1].key, entry.key);
     parent->entries[at].count -= entry.count;
     insert_entries(tree, parent, at + 1, &entry, 1);
-    split_child(tree, parent, at + 1, EDGE_NONE);
-    split_child(tree, parent, at, EDGE_NONE);
+    split_child(tree, parent, at + 1, edge);
+    split_child(tree, parent, at, edge);
 }
 
 static void split_root(Tree *tree, Edge edge) {
-    while (is_overfull(tree->root.child)) {
+    while (is_overfull(tree->root.child, edge)) {
         TreeNode *root = tree_new_node(tree, ++tree->level, 4);
         insert_entries(tree, root, 0, &tree->root, 1);
         tree->root = (TreeEntry){.count = tree->root.count, .child = root};
@@ -201,8 +203,9 @@ static bool merge_with_next(Tree *tree, TreeNode *parent, size_t at) {
     TreeNode *left = tree_load(tree, first, parent->level - 1),
              *right = tree_load(tree, second, parent->level - 1);
 
-    if (!left || !right || left->len + right->len > entries_max(left) ||
-        node_bytes(left) + node_bytes(right) + (left->level ? second->key.len : 0) > PAGE_BYTES_MAX)
+    if (!left || !right || left->len + right->len > entries_max(left) / SCATTERED_DIVISOR ||
+        node_bytes(left) + node_bytes(right) + (left->level ? second->key.len : 0) >
+            PAGE_BYTES_MAX / SCATTERED_DIVISOR)
         return false;
     if (right->level)
         right->entries[0].key = second->key;
@@ -216,7 +219,8 @@ static bool merge_with_next(Tree *tree, TreeNode *parent, size_t at) {
 static void merge_child(Tree *tree, TreeNode *parent, size_t at) {
     const TreeNode *child = at < parent->len ? parent->entries[at].child : NULL;
 
-    if (!child || child->len > entries_max(child) / 4 || node_bytes(child) > PAGE_BYTES_MAX / 4)
+    if (!child || child->len > entries_max(child) / SCATTERED_DIVISOR / 4 ||
+        node_bytes(child) > PAGE_BYTES_MAX / SCATTERED_DIVISOR / 4)
         return;
     if (!(at + 1 < parent->len && merge_with_next(tree, parent, at)) && at > 0)
         (void)merge_with_next(tree, parent, at - 1);

@@ -9,6 +9,9 @@ enum {
     PAGE_BYTES_MAX = 2048,
     LEAF_ENTRIES_MAX = 128,
     CHILDREN_MAX = 64,
+    /* The changes at an end of a tree share their pages in a round. Any other change pays alone for
+     * all bytes of its pages, so it splits them at such a part of those limits. */
+    SCATTERED_DIVISOR = 2,
     TREE_LEVEL_MAX = 48,
 };
 
