@@ -32,3 +32,8 @@ test(
   executable('log_recycle_test', 'log/log_recycle_test.c', include_directories: test_inc, link_args: '-Wl,--wrap=super_write,--wrap=disk_rename,--wrap=disk_sync_dir,--wrap=disk_cut,--wrap=disk_free_bytes', dependencies: [store_dep, cmocka]),
   suite: 'unit',
 )
+test(
+  'index_filter_test',
+  executable('index_filter_test', 'index_file/index_filter_test.c', include_directories: test_inc, link_args: '-Wl,--wrap=memory_use', dependencies: [store_dep, cmocka]),
+  suite: ['unit', 'threads'],
+)

@@ -275,6 +275,7 @@ static bool has_index_reads(void) {
 static void run(bool is_to_the_end) {
     Log *log = journal_log(sim->all[0]->journal);
     index_sim_evict(sim->all, log_head(log));
+    index_sim_fill_filters(sim->all);
     for (unsigned turn = 0, quiet = 0, polls = 0; turn < TURNS_MAX && quiet < TURNS_QUIET; turn++) {
         size_t before = sim->got.len + sim->watched.len;
         LogPosition head = log_head(log);

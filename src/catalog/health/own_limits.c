@@ -14,7 +14,7 @@
  * store holds. */
 #define AMPLE_ROOM_BYTES ((uint64_t)10 << 30)
 
-/* Puts become many times slower when a key has less than 25 bytes, and this warns before. */
+/* With less than 25 bytes for a key, not even the page cache holds the index. This warns before. */
 enum { MEMORY_PER_SUBJECT_MIN = 32 };
 
 #define BYTES(check, count) findings_format_bytes(&(check)->findings, count)
@@ -116,7 +116,7 @@ void own_check_index(OwnCheck *check) {
         check, FINDING_INDEX_OUTGROWS_MEMORY,
         OWN_TEXT(check,
                  "the index of %llu keys and subjects has outgrown the server's memory of "
-                 "%s, so puts become much slower",
+                 "%s, so gets and updates of existing keys become much slower",
                  (unsigned long long)check->subjects, BYTES(check, memory)),
         OWN_TEXT(check, "Give the server at least %s, or purge keys.",
                  BYTES(check, 2 * check->subjects * MEMORY_PER_SUBJECT_MIN)));

@@ -207,8 +207,7 @@ static uint64_t take_number(const char **at) {
     return value;
 }
 
-/* Decodes the prefix-compressed subject at `at` over its predecessor in text. */
-static const char *next_text(const char *at, Buf *text, size_t *out_shared) {
+const char *index_file_next_text(const char *at, Buf *text, size_t *out_shared) {
     uint64_t shared = take_number(&at), len = take_number(&at);
     text->len = *out_shared = shared;
     buf_append_bytes(text, at, len);
@@ -220,7 +219,7 @@ void index_file_subject_text(const IndexFile *index_file, uint32_t ordinal, Buf 
     const char *at = text_block(index_file, ordinal / INDEX_FILE_TEXT_BLOCK);
     size_t shared;
     for (uint32_t i = 0; i <= ordinal % INDEX_FILE_TEXT_BLOCK; i++)
-        at = next_text(at, out, &shared);
+        at = index_file_next_text(at, out, &shared);
 }
 
 /* Whether the text of ordinal is subject: walks the block without copying it. */
@@ -240,8 +239,8 @@ static bool is_text(const IndexFile *index_file, uint32_t ordinal, Slice subject
     return have == subject.len && equal == have;
 }
 
-bool index_file_find(const IndexFile *index_file, Slice subject, uint64_t hash,
-                     uint32_t *out_ordinal) {
+static bool find_in_buckets(const IndexFile *index_file, Slice subject, uint64_t hash,
+                            uint32_t *out_ordinal) {
     uint64_t count = index_file->head.bucket_count;
     uint8_t tag = index_file_tag_of(hash);
     uint64_t b = index_file_bucket_of(hash, count);
@@ -255,6 +254,16 @@ bool index_file_find(const IndexFile *index_file, Slice subject, uint64_t hash,
         if (!bucket->passed)
             return false;
     }
+    return false;
+}
+
+bool index_file_find(const IndexFile *index_file, Slice subject, uint64_t hash,
+                     uint32_t *out_ordinal) {
+    if (index_filter_excludes(&index_file->filter, hash))
+        return false;
+    if (find_in_buckets(index_file, subject, hash, out_ordinal))
+        return true;
+    index_filter_note_miss(index_file);
     return false;
 }
 
@@ -273,6 +282,10 @@ static void prefetch_subject(const IndexFile *index_file, uint32_t ordinal) {
 }
 
 uint32_t index_file_prefetch(const IndexFile *index_file, uint64_t hash, unsigned step) {
+    if (step == 0)
+        index_filter_prefetch(&index_file->filter, hash);
+    else if (index_filter_excludes(&index_file->filter, hash))
+        return INDEX_FILE_NO_SUBJECT;
     const uint64_t at =
         bucket_offset(index_file, index_file_bucket_of(hash, index_file->head.bucket_count));
     const IndexFileBucket *bucket =
@@ -418,7 +431,7 @@ static void scan_text(IndexFileScan *scan) {
     const char *begin = text_block(scan->file, scan->ordinal / INDEX_FILE_TEXT_BLOCK);
     const size_t done = scan->ordinal % INDEX_FILE_TEXT_BLOCK ? scan->at : 0;
 
-    scan->at = (size_t)(next_text(begin + done, &scan->text, &scan->shared) - begin);
+    scan->at = (size_t)(index_file_next_text(begin + done, &scan->text, &scan->shared) - begin);
 }
 
 bool index_file_scan_next(IndexFileScan *scan, uint32_t *out_ordinal, Slice *out_text) {

@@ -136,7 +136,8 @@ IndexFileStats index_file_stats(void);
 
 uint64_t index_file_open_count(void);
 /* Takes the next open files of the process. One that its path no longer leads to, or whose parity
- * file is gone, is failing from now on. Blocking. */
+ * file is gone, is failing from now on. One that lacks its filter (index_filter.h) may get it.
+ * Blocking. */
 void index_file_inspect(uint64_t count_max);
 
 const IndexFilePage *index_file_pages(const IndexFile *file, size_t *out_count);

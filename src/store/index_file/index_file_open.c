@@ -158,6 +158,7 @@ void index_file_unref(IndexFile *index_file) {
     if (!index_inspect_unref(index_file))
         return;
     index_blocks_done(index_file);
+    index_filter_done(&index_file->filter);
     for (IndexFileSectionKind kind = 0; kind < INDEX_FILE_SECTIONS; kind++)
         mem_free(index_file->lists[kind]);
     index_parity_done(&index_file->parity);

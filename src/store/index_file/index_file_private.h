@@ -5,6 +5,7 @@
 #include "io/atomic_count.h"
 #include "io/block_cache.h"
 #include "io/lock.h"
+#include "store/index_file/index_filter.h"
 #include "store/index_file/index_parity.h"
 #include "store/index_file/index_try.h"
 
@@ -14,6 +15,7 @@ static_assert(2 * INDEX_FILE_SECTIONS <= BLOCK_CACHE_PINS, "a kind of section ha
 
 struct IndexFile {
     BlockTable blocks; /* of the body: verified and decrypted */
+    IndexFilter filter;
     IndexFileHead head;
     void *lists[INDEX_FILE_SECTIONS]; /* the sections that index_file_is_list */
     uint64_t id;                      /* never used again */
@@ -92,5 +94,7 @@ bool index_inspect_unref(IndexFile *file);
 
 /* ---- index_file.c ---- */
 
+/* Decodes the prefix-compressed subject at `at` over its predecessor in text. Returns its end. */
+const char *index_file_next_text(const char *at, Buf *text, size_t *out_shared);
 /* The IndexFileSlotsHead and the columns of one of its pages, as index_file_bytes gives them. */
 const char *index_file_slots(const IndexFile *file, const IndexFilePage *page);

@@ -1,7 +1,11 @@
 /* Finds open index files that another process has removed, cut or replaced. Reads would not: they
- * are served from the cache, or by a descriptor that outlives the name. */
+ * are served from the cache, or by a descriptor that outlives the name. The same round makes the
+ * filters that files lack. */
 #include "store/format/path.h"
 #include "store/index_file/index_file_private.h"
+
+/* The filters of so many subjects take a few tenths of a second. */
+enum { FILTER_SUBJECTS_MAX = 4 * 1024 * 1024 };
 
 static struct {
     Lock lock;  /* also held while a file loses a reference */
@@ -60,11 +64,13 @@ static const char *find_fault(const IndexFile *file) {
 }
 
 void index_file_inspect(uint64_t count_max) {
+    uint64_t budget = FILTER_SUBJECTS_MAX;
     IndexFile *file;
     for (uint64_t n = 0; n < count_max && n < index_file_open_count() && (file = ref_next()); n++) {
         const char *fault = index_file_is_failing(file) ? NULL : find_fault(file);
         if (fault && !index_handle_is_kept_open(file->handle))
             index_blocks_note_fault(file, fault);
+        index_filter_catch_up(file, &budget);
         index_file_unref(file);
     }
 }

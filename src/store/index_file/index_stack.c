@@ -3,7 +3,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "store/format/path.h"
-#include "store/index_file/index_file_format.h"
+#include "store/index_file/index_file_private.h"
 #include "store/index_file/index_link.h"
 #include "store/index_file/index_parity.h"
 #include "store/index_file/index_positions.h"
@@ -382,6 +382,9 @@ bool index_stack_find_below(const IndexStack *stack, size_t levels, Slice subjec
     const bool is_newest_first = index_has_few_subjects(stack->ordinal_count, stack->message_count);
     uint32_t ordinal;
 
+    /* A new key asks the filters of all files, so their cache misses should overlap. */
+    for (size_t l = 1; !is_newest_first && l < levels; l++)
+        index_filter_prefetch(&stack->levels[l].file->filter, hash);
     /* Only one entry of a subject is not stale. Most keys of a bucket have it in the oldest file.
      */
     for (size_t n = 0; n < levels; n++) {

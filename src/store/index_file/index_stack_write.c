@@ -293,6 +293,13 @@ static Status plan_memory(const IndexInput *in, IndexMergePlan *merge) {
     return bytes <= room || bytes <= SMALL_BYTES ? OK : ERR_MEMORY;
 }
 
+static void make_filter(const IndexInput *in, size_t kept, IndexFile *file) {
+    uint64_t replaced = 0;
+    for (size_t l = kept; in->base && l < in->base->len; l++)
+        replaced += index_filter_bytes(&in->base->levels[l].file->filter);
+    index_filter_make(file, replaced, in->is_hurried);
+}
+
 Status index_stack_write(const IndexInput *input, IndexStack **out_stack) {
     IndexLayout layout = {0};
     IndexFile *file;
@@ -314,8 +321,10 @@ Status index_stack_write(const IndexInput *input, IndexStack **out_stack) {
     if (status == OK)
         status = index_folder_open(input->folder, input->generation, input->cipher,
                                    &(IndexCheck){UINT64_MAX}, &file);
-    if (status == OK)
+    if (status == OK) {
+        make_filter(input, merge.kept, file);
         status = index_stack_on(input->base, file, &layout, out_stack);
+    }
     index_layout_done(&layout);
     mem_free(path);
     return status;

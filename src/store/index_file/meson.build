@@ -8,6 +8,7 @@ store_sources += files(
   'index_file_salvage.c',
   'index_file_subjects.c',
   'index_file_write.c',
+  'index_filter.c',
   'index_handle.c',
   'index_inspect.c',
   'index_layout.c',

@@ -109,15 +109,16 @@ static void expect(const char *answer, const char *part) {
 static void a_request_waits_alone(void **state) {
     static const struct {
         const char *subject, *headers, *body, *answer;
+        bool is_absent; /* so the filters answer at once */
     } cases[] = {
         {"$JS.API.DIRECT.GET.S.s.1.7001", NULL, "", "Nats-Sequence: 7001"},
-        {"$JS.API.DIRECT.GET.S.s.none", NULL, "", "404"},
+        {"$JS.API.DIRECT.GET.S.s.none", NULL, "", "404", true},
         {"$JS.API.DIRECT.GET.S", NULL, "{\"seq\":9002}", "s.2.9002"},
         {"$JS.API.DIRECT.GET.S", NULL, "{\"seq\":9,\"next_by_subj\":\"s.*.15003\"}", "s.3.15003"},
         {"$JS.API.STREAM.MSG.GET.S", NULL, "{\"last_by_subj\":\"s.4.804\"}", "\"seq\":804"},
         {"$JS.API.STREAM.MSG.GET.S", NULL, "{\"last_by_subj\":\"s.*.905\"}", "\"seq\":905"},
         {"s.5.5005", NULL, "", "\"seq\":20481"},
-        {"s.new", NULL, "", "\"seq\":20482"},
+        {"s.new", NULL, "", "\"seq\":20482", true},
         {"s.6.6006", "NATS/1.0\r\nNats-Expected-Last-Subject-Sequence: 1\r\n\r\n", "",
          "sequence: 6006"},
         {"$JS.API.STREAM.MSG.DELETE.S", NULL, "{\"seq\":12000,\"no_erase\":true}", "success"},
@@ -138,7 +139,10 @@ static void a_request_waits_alone(void **state) {
     world.holds_jobs = true;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         evict();
-        expect(world_ask_with(cases[i].subject, cases[i].headers, cases[i].body), "silence");
+        const char *at_once = world_ask_with(cases[i].subject, cases[i].headers, cases[i].body);
+        expect(at_once, cases[i].is_absent ? cases[i].answer : "silence");
+        if (cases[i].is_absent)
+            continue;
         world_succeed(neighbour, "");
         run_reads();
         expect(world_next(), cases[i].answer);
