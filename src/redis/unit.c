@@ -4,6 +4,7 @@
 #include "io/clock.h"
 #include "proto/redis/redis_key.h"
 #include "redis/database_private.h"
+#include "store/log/scattered_reads.h"
 #include "stream/message/stream_index.h"
 #include "stream/message/stream_wait.h"
 #include "stream/write/stream_keys.h"
@@ -147,6 +148,16 @@ static void find_last(void *cookie) {
         last->slot = *msg_index_get(last->stream->index, last->seq);
 }
 
+/* The keys that clients name lie all over the log, so nothing is read ahead. */
+static Status read_alone(Stream *stream, uint64_t seq, StoredMsg *out_msg) {
+    LogReader *reader = journal_reader(stream->js->journal);
+
+    log_reader_set_scattered(reader, true);
+    const Status status = stream_read(stream, seq, out_msg);
+    log_reader_set_scattered(reader, false);
+    return status;
+}
+
 static bool fetch(Unit *unit, uint64_t seq) {
     Stream *stream = unit_stream(unit);
     Status status;
@@ -154,7 +165,7 @@ static bool fetch(Unit *unit, uint64_t seq) {
     stored_msg_done(&unit->read);
     unit->read = (StoredMsg){0};
     for (unsigned fetches = 0;
-         (status = stream_read(stream, seq, &unit->read)) == ERR_AGAIN && fetches < FETCHES_MAX;
+         (status = read_alone(stream, seq, &unit->read)) == ERR_AGAIN && fetches < FETCHES_MAX;
          fetches++) {
         stream_fetch(stream, seq, unit->wait);
         prefetch_keys(unit);

@@ -7,6 +7,7 @@
 #include "proto/headers.h"
 #include "proto/subject.h"
 #include "proto/timefmt.h"
+#include "store/log/scattered_reads.h"
 #include "stream/message/large_gets.h"
 #include "stream/message/stream_wait.h"
 #include "stream/write/expired.h"
@@ -164,7 +165,10 @@ static void answer(Api *api, Stream *stream, const DirectPick *pick, SingleWait 
         large_get_wait(stream, &waiting->wait);
         return;
     }
+    LogReader *reader = journal_reader(stream->js->journal);
+    log_reader_set_scattered(reader, pick->rule == PICK_LAST); /* keys lie all over the log */
     Status status = pick->seq ? stream_read_unexpired(stream, pick->seq, &msg) : ERR_NOT_FOUND;
+    log_reader_set_scattered(reader, false);
 
     if (status == OK) {
         large_get_count(stream, &msg);
