@@ -63,7 +63,8 @@ struct Unit {
 
     /* These belong to the call. */
     ApiCall *call;
-    Request request; /* Its units are those that have not run yet. */
+    size_t unseen_bytes; /* at the end of its units, which prefetch_next_units has not reached */
+    Request request;     /* Its units are those that have not run yet. */
     RespOut out;
     size_t replies_at; /* in out */
     Buf watched, published, awaited;
@@ -261,6 +262,9 @@ void waiters_abandon(Waiters *all);
 /* The unit has missed the cache. This begins to fetch the keys that its call and the waiting calls
  * name, so that those reads overlap. */
 void prefetch_keys(Unit *unit);
+/* Between two units, this brings the first keys of the call's next ones into the processor's
+ * caches, unless it has done so. A call of one unit gains nothing, and is left alone. */
+void prefetch_next_units(Unit *unit);
 
 /* ---- round.c ---- */
 

@@ -1,6 +1,8 @@
-/* Begins to read the keys that calls name, once a unit has had to wait for the disk. */
+/* Begins to read the keys that calls name before their turn: from the disk once a unit has had to
+ * wait for it, and into the processor's caches in a large bucket. */
 #include "proto/redis/redis_key.h"
 #include "redis/database_private.h"
+#include "stream/message/stream_ahead.h"
 #include "stream/message/stream_index.h"
 
 enum {
@@ -8,7 +10,12 @@ enum {
     BYTES_MAX = 4 * 1024 * 1024,
     /* A key needs its blocks of the index first, and then its message. ApiCall.wait.mark counts. */
     PASSES_MAX = 3,
+    AHEAD_KEYS_MAX = 32,
+    AHEAD_KEY_BYTES_MAX = 256,
+    AHEAD_SUBJECTS_MIN = 32 * 1024, /* A smaller index stays in the processor's caches. */
 };
+
+/* ---- from the disk ---- */
 
 typedef struct Prefetch {
     Stream *stream;
@@ -87,4 +94,37 @@ void prefetch_keys(Unit *unit) {
             fetch_call(&prefetch, call, request.units);
     }
     buf_done(&prefetch.subject);
+}
+
+/* ---- into the processor's caches ---- */
+
+/* It is empty if the command has none. */
+static Slice first_key(RedisArgs args) {
+    const RedisCommand *command = args.len ? redis_command_find(args.at[0]) : NULL;
+    const RedisKeyRange keys = command ? redis_command_keys(command, args) : (RedisKeyRange){0};
+
+    return keys.first < keys.end ? args.at[keys.first] : (Slice){0};
+}
+
+void prefetch_next_units(Unit *unit) {
+    Stream *stream = unit_stream(unit);
+    Slice rest = unit->request.units;
+    StreamAhead aheads[AHEAD_KEYS_MAX];
+    size_t count = 0;
+    RequestItem item;
+
+    if (!stream || stream->state.num_subjects < AHEAD_SUBJECTS_MIN || rest.len > unit->unseen_bytes)
+        return;
+    for (size_t n = 0; n < AHEAD_KEYS_MAX && request_read_unit(&rest, unit->arena, &item); n++) {
+        const Slice key = count || rest.len ? first_key(item.args) : (Slice){0};
+        if (!key.len || key.len > AHEAD_KEY_BYTES_MAX)
+            continue;
+        unit->subject.len = unit->prefix_len;
+        redis_key_encode(&unit->subject, key);
+        aheads[count++] = (StreamAhead){stream, arena_copy(unit->arena, buf_slice(&unit->subject))};
+    }
+    unit->unseen_bytes = rest.len;
+    for (unsigned step = 0; step < STREAM_AHEAD_STEPS; step++)
+        for (size_t i = 0; i < count; i++)
+            stream_ahead(&aheads[i], step);
 }

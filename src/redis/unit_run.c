@@ -118,6 +118,7 @@ static bool delete_evicted(Unit *unit) {
 void unit_begin_call(Unit *unit, ApiCall *call, const Request *request, Buf *out) {
     unit->call = call;
     unit->request = *request;
+    unit->unseen_bytes = request->units.len;
     unit->out = (RespOut){out, request->is_resp3};
     unit->replies_at = unit->reply_at = out->len;
     unit->done = unit->written = (CallAnswer){0};
@@ -133,6 +134,7 @@ bool unit_run_next(Unit *unit, int64_t now_ns) {
 
     if (!rest.len || unit->done.replies.len + unit->done.published.len >= CALL_REPLY_BYTES_MAX)
         return false;
+    prefetch_next_units(unit);
     unit_begin(unit, now_ns);
     if (request_read_unit(&rest, unit->arena, &item))
         run_item(unit, &item);

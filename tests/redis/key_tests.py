@@ -44,6 +44,36 @@ def scan(client, *options, **more):
 
 
 @test(servers=(1,))
+def pipelines_in_a_large_bucket_answer_each_command(context):
+    """From 32,768 keys on, the server looks their keys up before their turn."""
+    rng = random.Random(1)
+    model = {b"key:%d" % n: b"v" for n in range(40_000)}
+
+    def check(client):
+        commands, wanted = [], []
+        for n in range(2000):
+            key = rng.choice([b"key:%d" % rng.randrange(45_000), b"key:7", b"", b"long " * 60])
+            if n > 1000 and n % 5 == 0:
+                model[key] = b"%d" % n
+                commands += [("MULTI",), ("SET", key, n), ("EXEC",), ("PING",)]
+                wanted += ["OK", "QUEUED", ["OK"], "PONG"]
+            commands.append(("GET", key))
+            wanted.append(model.get(key))
+        assert client.pipeline(commands) == wanted
+
+    with context.start() as servers:
+        with servers.client() as client:
+            fill(client, list(model))
+            check(client)
+        servers[0].stop()
+        assert index_files(servers[0])
+        servers[0].start()
+        servers.until_ready()
+        with servers.client() as client:
+            check(client)
+
+
+@test(servers=(1,))
 def a_key_expires_at_its_millisecond_and_its_message_goes(context):
     with context.start() as servers, servers.client() as client:
         client.ok("SET", "stays", "v")
