@@ -9,16 +9,16 @@ import re
 import shutil
 import signal
 import sys
-import tempfile
 import time
 from collections.abc import Iterator
-from contextlib import closing, nullcontext
+from contextlib import closing, nullcontext, suppress
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
 import table_chart
 import table_report
 from harness import ROOT, add_generator_options, build_go
+from lib.processes import ProcessFault, take_faulty  # type: ignore[import-not-found]
 from rows import moving, mqtt, nats, redis, s3
 from rows.row import Row
 from rows.servers import OURS, PROGRAMS, Rig, run
@@ -51,10 +51,12 @@ def measure(rig: Rig, row: Row, server: str, size: int) -> Iterator[Run]:
                 figures = row.loads[server](servers, size)
                 if not row.is_fresh:
                     servers.until_at_rest()
-        except (RuntimeError, AssertionError, OSError) as error:
+        except (RuntimeError, AssertionError, OSError, ProcessFault) as error:
             print(f"FAILED {row.name}, {size:,} {row.unit}, {server}: {error}", file=sys.stderr)
             yield Run(row.name, server, size, {}, str(error) or repr(error))
-            rig.close()  # The next run gets new servers.
+            with suppress(ProcessFault):  # A crash is what has made this run fail.
+                rig.close()  # The next run gets new servers.
+            take_faulty()
             return
         kept = {name: round(figures[name], 3) for name in KEPT_FIGURES if figures.get(name)}
         yield Run(row.name, server, size, kept)
@@ -96,15 +98,14 @@ def measure_all(options: argparse.Namespace, chosen: list[Row], runs: Runs) -> b
         if server == OURS or not options.no_peers:
             runs.versions[option] = run(getattr(options, option), "--version").splitlines()[0]
     has_passed = True
-    with tempfile.TemporaryDirectory() as folder:
-        go_load = build_go("go_load", Path(folder))
-        for group in GROUPS:
-            with closing(Rig(options, go_load)) as rig:
-                for row in filter(chosen.__contains__, group):
-                    measured = measure_row(rig, row)
-                    has_passed &= not any(one.error for one in measured)
-                    runs.replace(measured)
-                    runs.write(options.results)
+    go_load = build_go("go_load", Path(options.generator).parent)
+    for group in GROUPS:
+        with closing(Rig(options, go_load)) as rig:
+            for row in filter(chosen.__contains__, group):
+                measured = measure_row(rig, row)
+                has_passed &= not any(one.error for one in measured)
+                runs.replace(measured)
+                runs.write(options.results)
     return has_passed
 
 
@@ -116,7 +117,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--before", type=Path, help="the saved runs of another build, to show too")
     parser.add_argument("--no-peers", action="store_true", help="keep the saved runs of the peers")
     parser.add_argument("--chart", type=Path, help="an SVG file to write")
-    parser.add_argument("--time", type=float, default=1, help="seconds of a timed run")
+    parser.add_argument("--time", type=float, default=0.8, help="seconds of a timed run")
     parser.add_argument("--rounds", type=int, default=1, help="the table has their medians")
     for option, program in TOOLS.items():
         name = f"--{option.replace('_', '-')}"

@@ -132,9 +132,16 @@ func mqttRetain() figures {
 	for number := range *conns {
 		senders = append(senders, device(fmt.Sprint("sender", number)))
 	}
+	lastKeys := make([]int, *conns)
 	result, _ := inParallel(*conns, 1, func(client, key int) {
 		senders[client].publishAll(1, retainFlag, key, func(int) int { return key })
+		lastKeys[client] = key
 	})
+	*qos = 0
+	for client, key := range lastKeys {
+		senders[client].subscribe(fmt.Sprint(key))
+		senders[client].receiveAll(1, key)
+	}
 	return result
 }
 

@@ -16,8 +16,9 @@ var (
 
 // fill takes one reply for each request.
 func (c *connection) fill(count int, request func(number int)) {
-	for first := 0; first < count; first += 1000 {
-		size := min(1000, count-first)
+	const together = 10_000
+	for first := 0; first < count; first += together {
+		size := min(together, count-first)
 		for i := range size {
 			request(first + i)
 		}

@@ -86,6 +86,10 @@ def nats_backup(servers: Deployment, folder: Path, *words: object) -> None:
     tool(program, folder, "--server", url(servers), "backup", *words, "--no-progress")
 
 
+def validate(servers: Deployment, folder: Path) -> None:
+    tool(servers.rig.options.nats_tool, folder, "backup", "validate", folder / "copy")
+
+
 def fill_bucket(servers: Deployment, keys: int) -> None:
     servers.delete_streams()
     servers.c_load(f"kvput --keys {keys} --n {keys} --seqkeys --window 1024")
@@ -105,6 +109,8 @@ def export(servers: Deployment, keys: int, folder: Path) -> Figures:
             nats_backup(servers, folder, "stream", "KV_b", target)
     if servers.name == OURS:
         expect("exported keys", target.read_bytes().count(b'{"key":'), keys)
+    else:
+        validate(servers, folder)
     return figures
 
 
@@ -137,6 +143,10 @@ def backup(servers: Deployment, count: int, folder: Path) -> Figures:
         else:
             nats_backup(servers, folder, "stream", "BENCH", folder / "copy")
             sync_files(folder)
+    if servers.name == OURS:
+        holdwater(servers, folder, "backup", "--verify", folder / "copy")
+    else:
+        validate(servers, folder)
     return figures
 
 
