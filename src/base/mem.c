@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/mem_count.h"
 
 /* Buffers of large payloads come and go all the time: each would be taken from the system, page by
  * page, and given back. */
@@ -13,6 +14,17 @@ enum { KEPT_BYTES = 4 * 1024 * 1024, OWN_PAGES_BYTES = 2 * 1024 * 1024 };
 __attribute__((constructor)) static void keep_free_memory(void) {
     (void)mallopt(M_TRIM_THRESHOLD, KEPT_BYTES);
     (void)mallopt(M_MMAP_THRESHOLD, OWN_PAGES_BYTES);
+}
+
+enum { LARGE_BYTES = 128 * 1024 };
+static thread_local uint64_t large_blocks;
+
+static void count_block(size_t size) {
+    large_blocks += size >= LARGE_BYTES;
+}
+
+uint64_t mem_large_blocks(void) {
+    return large_blocks;
 }
 
 /* glibc grows the heap of a thread by what one allocation lacks: a system call for each page. A
@@ -33,6 +45,7 @@ static void grow_ahead(size_t size) {
 }
 
 void *mem_alloc(size_t size) {
+    count_block(size);
     grow_ahead(size);
     void *ptr = malloc(size ? size : 1);
     ASSERT(ptr != NULL);
@@ -40,6 +53,7 @@ void *mem_alloc(size_t size) {
 }
 
 void *mem_zalloc(size_t size) {
+    count_block(size);
     grow_ahead(size);
     void *ptr = calloc(1, size ? size : 1);
     ASSERT(ptr != NULL);
@@ -47,17 +61,20 @@ void *mem_zalloc(size_t size) {
 }
 
 void *mem_realloc(void *ptr, size_t size) {
+    count_block(size);
     void *grown = realloc(ptr, size ? size : 1);
     ASSERT(grown != NULL);
     return grown;
 }
 
 void *mem_try_alloc(size_t size) {
+    count_block(size);
     grow_ahead(size);
     return malloc(size ? size : 1);
 }
 
 void *mem_try_realloc(void *ptr, size_t size) {
+    count_block(size);
     return realloc(ptr, size ? size : 1);
 }
 

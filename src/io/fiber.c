@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "io/worker.h"
 
 #if __has_feature(address_sanitizer)
 #include <sanitizer/common_interface_defs.h>
@@ -104,7 +105,11 @@ void fiber_free(Fiber *fiber) {
 }
 
 bool fiber_resume(Fiber *fiber) {
+    if (!fiber->is_under_way)
+        worker_keep_thread(true);
     switch_context(&fiber->caller, &fiber->own);
+    if (!fiber->is_under_way)
+        worker_keep_thread(false);
     return !fiber->is_under_way;
 }
 

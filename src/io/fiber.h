@@ -1,5 +1,6 @@
 /* Fiber: a function with a stack of its own, which can wait without blocking its thread. It runs
- * on the thread that resumes it, and that is always the same one. */
+ * on the thread that resumes it. Its worker stays there until the function has returned, as
+ * compiled code may keep the address of a thread-local variable. */
 #pragma once
 
 typedef struct Fiber Fiber;

@@ -15,6 +15,8 @@
 #include "io/thread.h"
 #include "io/timer_heap.h"
 #include "io/worker.h"
+#include "io/worker/poller.h"
+#include "io/worker/thread_load.h"
 
 enum {
     LOOP_EVENTS_PER_TURN = 128,
@@ -49,14 +51,24 @@ typedef struct Crowd {
     Timer pause;
 } Crowd;
 
+typedef struct SharedThread SharedThread;
+
+typedef struct TurnCost {
+    uint64_t took_ns;
+    bool is_heavy; /* Other workers should not wait behind such a turn. */
+} TurnCost;
+
 struct WorkerLoop {
     Worker *worker;
-    Thread *thread; /* NULL for the main worker */
-    int epoll_fd;
+    Thread *thread;       /* NULL for the main worker */
+    SharedThread *shared; /* It is NULL for the main worker, and for a lone one. */
+    bool is_sharing;      /* That thread runs it now. */
+    bool has_blocked;     /* This turn has called worker_will_block. */
+    int thread_keepers;   /* worker_keep_thread counts them. */
+    Poller poller;
     int event_at, event_count; /* events not yet handled are left for the next turn */
     bool is_quitting;
     bool is_restless; /* something ran after the hooks: the next turn must not wait */
-    bool has_pwait2;
 
     Mailbox *box;
     Watch wake;
@@ -106,6 +118,16 @@ struct WorkerLoop {
     struct epoll_event events[LOOP_EVENTS_PER_TURN];
 };
 
+bool workers_are_running(void);
+/* The calling thread runs this worker from now on. */
+void loop_enter(WorkerLoop *loop);
+/* This is when it needs a turn without mail or input: 0 for now, UINT64_MAX for never. */
+uint64_t loop_due_ns(const WorkerLoop *loop);
+/* These are the two halves of a turn. The second returns how long it has taken. */
+void loop_fetch_events(WorkerLoop *loop, bool may_wait);
+uint64_t loop_act(WorkerLoop *loop);
+/* This is loop_act, with the load of the calling thread. */
+TurnCost loop_act_measured(WorkerLoop *loop, ThreadLoad *load);
 /* Runs what is in the mailbox; true when there was any. */
 bool loop_take_mail(WorkerLoop *loop);
 /* Posts what worker_post has gathered. */
@@ -124,6 +146,11 @@ bool crowd_is_due(const Crowd *crowd);
 void crowd_take_share(WorkerLoop *loop, List *due);
 /* Any thread: makes it run a turn. */
 void loop_nudge(WorkerLoop *loop);
+
+/* It may change its thread, if it is between two turns. */
+static inline bool loop_may_move(const WorkerLoop *loop) {
+    return loop->thread_keepers == 0;
+}
 
 static inline void loop_move_list(List *to, List *from) {
     list_init(to);

@@ -63,8 +63,12 @@ void mailbox_nudge(Mailbox *box) {
     (void)eventfd_write(box->wake_fd, 1);
 }
 
+bool mailbox_has_mail(Mailbox *box) {
+    return atomic_load_explicit(&box->newest, memory_order_relaxed) != NULL;
+}
+
 Mail *mailbox_take(Mailbox *box) {
-    if (atomic_load_explicit(&box->newest, memory_order_relaxed) == NULL)
+    if (!mailbox_has_mail(box))
         return NULL;
     Mail *oldest = NULL;
     Mail *newest = atomic_exchange_explicit(&box->newest, NULL, memory_order_acquire);

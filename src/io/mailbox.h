@@ -38,6 +38,9 @@ void mailbox_wake(Mailbox *box);
  */
 Mail *mailbox_take(Mailbox *box);
 
+/* Only the owner asks. */
+bool mailbox_has_mail(Mailbox *box);
+
 /* Owner only, for threads without a loop: sleeps until there is mail or until_mono_ns (0 = no
  * limit). May return early without mail. */
 void mailbox_wait(Mailbox *box, uint64_t until_mono_ns);

@@ -67,6 +67,12 @@ void thread_sleep(uint64_t ns) {
         continue;
 }
 
+uint64_t thread_cpu_ns(void) {
+    struct timespec used;
+    (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+    return (uint64_t)used.tv_sec * NS_PER_S + (uint64_t)used.tv_nsec;
+}
+
 uint64_t thread_cpu_wait_ns(void) {
     char text[96] = "";
     const int fd = open("/proc/thread-self/schedstat", O_RDONLY | O_CLOEXEC);

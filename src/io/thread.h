@@ -20,6 +20,9 @@ void thread_sleep(uint64_t ns);
 /* The calling thread, for good: it gets the CPU when others leave it. Not the main thread. */
 void thread_give_way(void);
 
+/* This is the CPU time of the calling thread. */
+uint64_t thread_cpu_ns(void);
+
 /* How long the calling thread has been ready to run without a CPU. 0: the system does not say. */
 uint64_t thread_cpu_wait_ns(void);
 

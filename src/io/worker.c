@@ -2,9 +2,7 @@
 
 #include <errno.h>
 #include <stdatomic.h>
-#include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/limits.h"
 #include "base/mem.h"
@@ -13,10 +11,6 @@
 #include "io/loop.h"
 #include "io/process.h"
 #include "io/wake.h"
-
-/* Whether workers run: then each thread may touch its own worker only. */
-static atomic_bool is_running;
-static thread_local const Worker *current;
 
 static void on_wake(Watch *watch, uint32_t events) {
     (void)watch;
@@ -30,8 +24,7 @@ static void worker_free(Worker *worker) {
         return;
     WorkerLoop *loop = worker->loop;
     lingering_done(worker);
-    if (loop->epoll_fd >= 0)
-        (void)close(loop->epoll_fd);
+    poller_close(&loop->poller);
     mailbox_close(loop->box);
     timer_heap_done(&loop->timers);
     out_pool_done(&loop->out);
@@ -57,7 +50,6 @@ static Worker *worker_new(Worker **all, unsigned index, unsigned count) {
 
     WorkerLoop *loop = worker->loop = mem_zalloc(sizeof *loop);
     loop->worker = worker;
-    loop->has_pwait2 = true;
     loop->read_bytes = LIMIT_READ_BYTES_PER_TURN;
     loop->batches = mem_zalloc((count + 1) * sizeof *loop->batches);
     loop->dirty = mem_zalloc((count + 1) * sizeof *loop->dirty);
@@ -70,8 +62,7 @@ static Worker *worker_new(Worker **all, unsigned index, unsigned count) {
     conn_shares_init(loop);
     crowd_init(&loop->crowd);
 
-    loop->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-    if (loop->epoll_fd < 0 || mailbox_open(&loop->box) != OK)
+    if (poller_open(&loop->poller) != OK || mailbox_open(&loop->box) != OK)
         goto fail;
     loop->wake = (Watch){.fd = mailbox_fd(loop->box), .fire = on_wake};
     /* Edge-triggered: the eventfd never has to be read. */
@@ -86,7 +77,7 @@ fail:
 
 Status workers_new(unsigned count, Worker ***out_all) {
     ASSERT(count >= 1 && count <= LIMIT_WORKERS);
-    ASSERT(!atomic_load(&is_running));
+    ASSERT(!workers_are_running());
     out_set_default_limit((size_t)(process_heap_bytes_max() / 4));
     Worker **all = mem_zalloc((count + 1) * sizeof(Worker *));
     for (unsigned i = 0; i <= count; i++) {
@@ -104,52 +95,8 @@ Status workers_new(unsigned count, Worker ***out_all) {
     return OK;
 }
 
-static void thread_run(void *cookie) {
-    worker_run(cookie);
-}
-
-Status workers_start(Worker **all) {
-    unsigned count = all[0]->count;
-    ASSERT(!atomic_load(&is_running));
-    current = all[count];
-    for (unsigned i = 0; i < count; i++)
-        loop_post_mail(all[i]->loop);
-    atomic_store(&is_running, true);
-    for (unsigned i = 0; i < count; i++) {
-        char name[16];
-        (void)snprintf(name, sizeof name, "worker-%u", i % 1000);
-        if (thread_start(name, thread_run, all[i], &all[i]->loop->thread) != OK) {
-            workers_join(all);
-            return ERR_IO;
-        }
-    }
-    return OK;
-}
-
-static void on_quit_mail(Worker *here, Mail *mail) {
-    (void)mail;
-    worker_quit(here);
-}
-
-void workers_join(Worker **all) {
-    unsigned count = all[0]->count;
-    for (unsigned i = 0; i < count; i++) {
-        WorkerLoop *loop = all[i]->loop;
-        if (loop->thread == NULL)
-            continue;
-        loop->quit_mail.arrive = on_quit_mail;
-        mailbox_post(loop->box, &loop->quit_mail);
-    }
-    for (unsigned i = 0; i < count; i++) {
-        thread_join(all[i]->loop->thread);
-        all[i]->loop->thread = NULL;
-    }
-    current = NULL;
-    atomic_store(&is_running, false);
-}
-
 void workers_drain(Worker **all) {
-    ASSERT(!atomic_load(&is_running));
+    ASSERT(!workers_are_running());
     unsigned count = all[0]->count;
     for (bool has_any = true; has_any;) {
         has_any = false;
@@ -164,19 +111,11 @@ void workers_drain(Worker **all) {
 void workers_free(Worker **all) {
     if (all == NULL)
         return;
-    ASSERT(!atomic_load(&is_running));
+    ASSERT(!workers_are_running());
     for (unsigned i = all[0]->count; i > 0; i--)
         worker_free(all[i]);
     worker_free(all[0]);
     mem_free(all);
-}
-
-bool worker_is_this_thread(void) {
-    return current != NULL;
-}
-
-bool worker_is_current(const Worker *worker) {
-    return current == worker || !atomic_load_explicit(&is_running, memory_order_relaxed);
 }
 
 /* Mail. */
@@ -350,7 +289,7 @@ void worker_add_hook(Worker *worker, TurnHook *hook) {
 static Status control(Worker *worker, int operation, Watch *watch, uint32_t events) {
     ASSERT(worker_is_current(worker));
     struct epoll_event event = {.events = events, .data.ptr = watch};
-    return epoll_ctl(worker->loop->epoll_fd, operation, watch->fd, &event) == 0 ? OK : ERR_IO;
+    return epoll_ctl(worker->loop->poller.fd, operation, watch->fd, &event) == 0 ? OK : ERR_IO;
 }
 
 Status watch_add(Worker *worker, Watch *watch, uint32_t epoll_events) {
@@ -381,50 +320,29 @@ void worker_quit(Worker *worker) {
 
 /* Whether the next turn has something to do already. */
 static bool has_work(const WorkerLoop *loop) {
-    return loop->is_restless || loop->is_quitting || loop->dirty_count != 0 ||
-           !list_is_empty(&loop->ready) || !list_is_empty(&loop->soon) ||
+    return loop->event_at < loop->event_count || loop->is_restless || loop->is_quitting ||
+           loop->dirty_count != 0 || !list_is_empty(&loop->ready) || !list_is_empty(&loop->soon) ||
            !list_is_empty(&loop->deferred) || !list_is_empty(&loop->readable) ||
            !list_is_empty(&loop->opening) ||
            (!list_is_empty(&loop->yielded) && !loop->is_holding) || !list_is_empty(&loop->flush) ||
            crowd_is_due(&loop->crowd) || !list_is_empty(&loop->closing);
 }
 
-/* Until the next timer; UINT64_MAX = for ever. */
-static int wait_for_events(WorkerLoop *loop, uint64_t wait_ns) {
-    bool is_endless = wait_ns == UINT64_MAX;
-    if (loop->has_pwait2 && wait_ns != 0) {
-        struct timespec wait = {(time_t)(wait_ns / NS_PER_S), (long)(wait_ns % NS_PER_S)};
-        int n = epoll_pwait2(loop->epoll_fd, loop->events, LOOP_EVENTS_PER_TURN,
-                             is_endless ? NULL : &wait, NULL);
-        if (n >= 0 || (errno != ENOSYS && errno != EPERM))
-            return n;
-        loop->has_pwait2 = false; /* an old kernel, or a filter of system calls */
-    }
-    /* Rounded up: woken before the timer is due, it would turn in vain. */
-    uint64_t ms = wait_ns / NS_PER_MS + (wait_ns % NS_PER_MS != 0);
-    int timeout = is_endless ? -1 : ms < 1000 * 1000 ? (int)ms : 1000 * 1000;
-    return epoll_wait(loop->epoll_fd, loop->events, LOOP_EVENTS_PER_TURN, timeout);
+uint64_t loop_due_ns(const WorkerLoop *loop) {
+    return has_work(loop) ? 0 : timer_heap_next_ns(&loop->timers);
 }
 
-static void fetch_events(WorkerLoop *loop, bool may_wait) {
-    Worker *worker = loop->worker;
-    uint64_t wait_ns = 0;
-    bool is_asleep = false;
-    if (may_wait && !has_work(loop)) {
-        uint64_t next = timer_heap_next_ns(&loop->timers);
-        uint64_t now = next == UINT64_MAX ? 0 : clock_mono_ns();
-        wait_ns = next == UINT64_MAX ? UINT64_MAX : next > now ? next - now : 0;
-        is_asleep = wait_ns != 0 && mailbox_sleep(loop->box);
-        if (!is_asleep)
-            wait_ns = 0;
+void loop_fetch_events(WorkerLoop *loop, bool may_wait) {
+    if (loop->event_at == loop->event_count) {
+        const uint64_t wait_ns = may_wait ? poller_time_until(loop_due_ns(loop)) : 0;
+        const bool is_asleep = wait_ns != 0 && mailbox_sleep(loop->box);
+        loop->event_at = 0;
+        loop->event_count =
+            poller_wait(&loop->poller, loop->events, LOOP_EVENTS_PER_TURN, is_asleep ? wait_ns : 0);
+        if (is_asleep)
+            mailbox_awake(loop->box);
     }
-    int n = wait_for_events(loop, wait_ns);
-    if (is_asleep)
-        mailbox_awake(loop->box);
-    ASSERT(n >= 0 || errno == EINTR);
-    loop->event_at = 0;
-    loop->event_count = n > 0 ? n : 0;
-    worker->now_ns = clock_mono_ns();
+    loop->worker->now_ns = clock_mono_ns();
 }
 
 static void begin_phase(WorkerLoop *loop) {
@@ -510,13 +428,8 @@ static void merge_free_blocks(void) {
     mem_free(block);
 }
 
-void worker_turn(Worker *worker, bool may_wait) {
-    ASSERT(worker_is_current(worker));
-    WorkerLoop *loop = worker->loop;
-    if (loop->event_at == loop->event_count)
-        fetch_events(loop, may_wait);
-    else
-        worker->now_ns = clock_mono_ns();
+uint64_t loop_act(WorkerLoop *loop) {
+    Worker *worker = loop->worker;
     uint64_t began_ns = worker->now_ns;
 
     loop->is_restless = false;
@@ -538,16 +451,11 @@ void worker_turn(Worker *worker, bool may_wait) {
         merge_free_blocks();
     if (took_ns > loop->longest_ns)
         loop->longest_ns = took_ns;
+    return took_ns;
 }
 
-void worker_run(Worker *worker) {
-    current = worker;
-    WorkerLoop *loop = worker->loop;
-    do
-        worker_turn(worker, true);
-    while (!loop->is_quitting);
-    /* The last words of the last turn: what its flush has closed, and the mail of that. */
-    while (conns_finish_closing(loop) || loop->dirty_count != 0)
-        loop_post_mail(loop);
-    loop->is_quitting = false;
+void worker_turn(Worker *worker, bool may_wait) {
+    ASSERT(worker_is_current(worker));
+    loop_fetch_events(worker->loop, may_wait);
+    (void)loop_act(worker->loop);
 }

@@ -1,5 +1,6 @@
-/* Worker: a thread with one epoll loop. Owns connections, streams, timers; nobody else touches
- * them.
+/* Worker: one epoll loop. Owns connections, streams, timers; nobody else touches them. Between two
+ * turns it may change its thread (worker/shared_thread.h), so nothing of it may stay in a
+ * thread-local variable, and it must not wait for another worker.
  *
  * Turn: wait; for each ready socket: read, take mail, act on what was read; due timers; ready
  * tasks; post mail (one batch per destination); turn hooks (the journal hands its entries to the
@@ -74,6 +75,11 @@ void workers_free(Worker **all);
 bool worker_is_current(const Worker *worker);
 /* The caller runs on any started worker. */
 bool worker_is_this_thread(void);
+
+/* The caller is about to wait for the disk. If it is a worker, no other one waits behind it. */
+void worker_will_block(void);
+/* From a call with true until its call with false, the caller's worker stays on this thread. */
+void worker_keep_thread(bool keeps);
 
 #define ASSERT_HOME(thing) ASSERT(worker_is_current((thing)->home))
 

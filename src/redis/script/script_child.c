@@ -9,6 +9,7 @@
 #include "io/atomic_count.h"
 #include "io/clock.h"
 #include "io/memory_use.h"
+#include "io/worker/thread_load.h"
 #include "journal/store_memory.h"
 #include "redis/database_private.h"
 #include "redis/redis_call.h"
@@ -217,7 +218,9 @@ static void take_from_handoff(ScriptChild *child) {
 
     child->input.len =
         handoff_take(&child->handoffs->of_server, WORK_US_MAX * NS_PER_US, to, HANDOFF_BYTES_MAX);
-    child->unit->work_us += (clock_mono_ns() - began_ns) / NS_PER_US;
+    const uint64_t waited_ns = clock_mono_ns() - began_ns;
+    child->unit->work_us += waited_ns / NS_PER_US;
+    thread_load_add_wait(waited_ns);
 }
 
 static size_t frame_size(const Buf *input) {

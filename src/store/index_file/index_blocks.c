@@ -91,6 +91,7 @@ static Status read_unverified(const IndexFile *file, uint64_t block, char *to) {
         return OK;
     if (worker_is_this_thread())
         (void)atomic_count_add(&counts.blocking_reads, 1);
+    worker_will_block();
     return index_handle_read(file->handle, to, range.bytes, range.at);
 }
 
