@@ -250,6 +250,14 @@ static void the_helper_writes_no_zeros_that_are_not_needed(void **state) {
     end(log);
 }
 
+static void the_helper_does_not_zero_a_segment_that_is_larger_than_the_head(void **state) {
+    Log *log = new_fast_log(1, 0);
+    log_cut_head(log, SEGMENT_BYTES / 4);
+    (void)commit(log, SMALL_PER_SEGMENT / 8, SMALL_BYTES, FAST_MS);
+    assert_int_equal(unawaited_bytes, 0);
+    end(log);
+}
+
 static void a_late_piece_does_not_lengthen_a_spare_that_was_cut(void **state) {
     Log *log = new_fast_log(1, 0);
     const Segment *spare = log_spare_at(log, 0);
@@ -306,6 +314,7 @@ int main(void) {
         cmocka_unit_test(zeros_cost_no_block_in_a_power_cut),
         cmocka_unit_test(the_helper_zeroes_the_next_segment_in_step_with_a_fast_log),
         cmocka_unit_test(the_helper_writes_no_zeros_that_are_not_needed),
+        cmocka_unit_test(the_helper_does_not_zero_a_segment_that_is_larger_than_the_head),
         cmocka_unit_test(a_late_piece_does_not_lengthen_a_spare_that_was_cut),
         cmocka_unit_test(pieces_cost_no_block_in_a_failure_or_a_power_cut),
     };

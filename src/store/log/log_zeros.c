@@ -86,13 +86,15 @@ void log_zeros_keep_step(Log *log, uint64_t bytes) {
 
     if (log->options.sync_interval_ns || zeros->small_until_zeros > 0 || !spare || !spare->is_new)
         return;
+    /* A larger one would take several times the log's own bytes, and that delays commits. */
+    if (spare->bytes > log_head_segment(log)->bytes)
+        return;
     if (spare->number != next->spare) {
         if (zeros->is_piece_out)
             return;
         *next = (ZerosPiece){.spare = spare->number};
     }
-    uint64_t step = bytes * spare->bytes / log_head_segment(log)->bytes;
-    step += step / LEAD_SHARE;
+    const uint64_t step = bytes + bytes / LEAD_SHARE;
     next->bytes += step;
     next->spare_bytes = spare->bytes;
 
