@@ -107,7 +107,7 @@ def readme_script(has_check):
 serve ./run; kill $server; wait $server
 {start.strip()} 2>run.log & server=$!
 until grep -q '^Ctrl-C' run.log; do [ -d /proc/$server ]; sleep 1; done
-sudo apt-get install -y -qq curl
+sudo apt-get install -y -qq curl redis-tools
 PID=$(sed -n 's/^Process ids: n1 \\([0-9]*\\).*/\\1/p' run.log)
 ({steps.replace("PID", "$PID")}) | grep 'Still here'
 {clients}

@@ -14,6 +14,7 @@ from pathlib import Path
 
 from lib.certs import Certs
 from lib.paths import ROOT
+from lib.resp.valkey import valkey_program
 from lib.run_script import try_run
 from lib.s3.deployments import ACCOUNTS, PASSWORD, USER, Skip, running
 from lib.s3.port import reload, text_of
@@ -336,13 +337,18 @@ until fail_over --from east --to west --dry-run | grep -A1 'cannot be reached'; 
 """
 
 # The README's commands: $1 starts the servers, $2 follows in another terminal, and $3 is its program, which never
-# ends. curl repeats a request that gets 503, because an election can take long on a busy machine.
+# ends. curl and redis-cli repeat a request that fails, because an election can take long on a busy machine.
 TRY_README = r"""
 ip link set lo up
 $1 2>run.log &
 until grep -q 'Ctrl-C stops' run.log; do kill -0 $!; sleep 0.05; done
 first=$(sed -n 's/^Process ids: n1 \([0-9]*\),.*/\1/p' run.log)
 curl() { command curl --silent --fail --retry 20 "$@"; }
+real_redis_cli=$5
+redis-cli() {
+    for _ in {1..20}; do "$real_redis_cli" -e "$@" >reply && cat reply && return; sleep 0.5; done
+    return 1
+}
 eval "${2/PID/$first}"
 echo
 until ! curl --retry 0 http://127.0.0.1:8222/varz >/dev/null; do sleep 0.05; done
@@ -367,9 +373,10 @@ def the_readme_leads_to_a_write_that_survives_a_killed_server(context):
     readme = (ROOT / "README.md").read_text()
     prose, program = re.search(r"(.*)```js\n(.*?)```", readme, re.S).groups()
     start, steps = re.findall(r"(?m)(?:^    .*\n)+", prose)
-    printed, told = try_run(context, TRY_README, start, steps, program, ROOT / "examples/javascript/node_modules")
-    read, changed = re.findall(r"prints: (.*)", readme)
-    assert printed.splitlines() == [read, changed], told
+    modules = ROOT / "examples/javascript/node_modules"
+    printed, told = try_run(context, TRY_README, start, steps, program, modules, valkey_program("redis-cli"))
+    key, file, watched = re.findall(r"prints: (.*)", readme)
+    assert printed.splitlines() == ["OK", key, file, watched], told
 
 
 @test(servers=(3,))
