@@ -88,5 +88,5 @@ podAnnotations: {}
 
 # The name of the StatefulSet, the Service and the cluster; the release's name by default.
 fullnameOverride: ""
-# Keeps the names, volumes and Secret of an installation from the values of release 0.5.0: see CHANGELOG.md.
+# Keeps the names, volumes and Secret of an installation from the values of release 0.5.0: see docs/operations/containers.md#move-to-the-chart.
 formerNames: false

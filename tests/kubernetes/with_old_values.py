@@ -3,7 +3,6 @@
 import secrets
 
 import yaml
-from manual import Manual
 from node import REGISTRY
 from packages import ROOT
 from setting import Setting
@@ -42,10 +41,10 @@ def the_installation_moves_to_the_chart_with_its_volumes(at: Setting) -> None:
     def claims() -> set[str]:
         return {claim["metadata"]["uid"] for claim in at.get("pvc")["items"]}
 
-    before, changelog = claims(), Manual(at.box, "CHANGELOG.md")
+    before = claims()
     assert "set formerNames" in at.refusal(f"helm upgrade holdwater packaging/helm --set image={REGISTRY}/holdwater:1")
-    changelog.set_values(singleNode=True)
-    changelog.follow("Move to the chart")
+    at.manual.set_values(singleNode=True)
+    at.manual.follow("Move to the chart")
     assert claims() == before
     app = at.app("holdwater-nats")
     app.write("moved", at.written)
