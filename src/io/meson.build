@@ -1,3 +1,5 @@
+# Sockets, disks, clocks and threads.
+# worker/: the threads on which the workers take their turns.
 io_sources = files(
   'bulk_rate.c',
   'child.c',
