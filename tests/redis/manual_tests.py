@@ -36,7 +36,7 @@ def the_reference_lists_each_command_and_the_port_refuses_the_others_by_name(con
         rows = re.findall(
             r"(?m)^\| ([A-Z]+) \| (.*) \|$", text_of("reference/redis.md", "Commands")
         )
-        assert len(rows) == 8
+        assert len(rows) == 9
         for name, cell in rows:
             for subcommand in re.findall("`([A-Z-]+)`", cell):
                 reply = client.call(name, subcommand, *(["get"] if subcommand == "DOCS" else []))

@@ -25,6 +25,7 @@ AS_IN_VALKEY = [
     b"*1\r\n$4\rxPING\r\n",
     b'ECHO """a"""\r\nECHO a"b c"d\r\n',
     b"FUNCTION FLUSH\r\nFUNCTION FLUSH async\r\nFUNCTION FLUSH x\r\n",
+    b"MODULE\r\nMODULE LIST x\r\nMULTI\r\nMODULE LIST x\r\nEXEC\r\n",
     b"*1\r\n$2000000000\r\n",
     b'ECHO "open\r\n',
     b"NOSUCH a b\r\nGET\r\nSELECT 16\r\nSELECT -1\r\nSELECT x\r\nSELECT 1\r\nGET k\r\n",
@@ -51,6 +52,13 @@ def info(client, *sections):
 def clients(client, *filters):
     lines = client.call("CLIENT", "LIST", *filters).decode().splitlines()
     return [dict(field.split("=", 1) for field in line.split(" ")) for line in lines]
+
+
+@test(servers=(1,))
+def a_tool_that_asks_for_modules_finds_none(context):
+    with context.start(conf="") as servers, servers.client(password=None) as client:
+        assert client.call("MODULE", "LIST") == []
+        assert client.call("MODULE", "LOAD", "x") == Error("ERR MODULE LOAD is not supported")
 
 
 @test(servers=(1,))

@@ -20,7 +20,7 @@ typedef struct PortCommand {
     unsigned flags;
 } PortCommand;
 
-static RedisHandler run_function, run_quit, run_read_mode, run_wait;
+static RedisHandler run_function, run_module, run_quit, run_read_mode, run_wait;
 
 static const PortCommand PORT_COMMANDS[REDIS_COMMAND_COUNT] = {
     [REDIS_COMMAND_auth] = {redis_run_auth, NOT_IN_MULTI},
@@ -33,6 +33,7 @@ static const PortCommand PORT_COMMANDS[REDIS_COMMAND_COUNT] = {
     [REDIS_COMMAND_function] = {run_function},
     [REDIS_COMMAND_hello] = {redis_run_hello, NOT_IN_MULTI},
     [REDIS_COMMAND_info] = {redis_run_info},
+    [REDIS_COMMAND_module] = {run_module},
     [REDIS_COMMAND_multi] = {redis_run_multi, PASSES_CALL | ACTS_ON_MULTI},
     [REDIS_COMMAND_psubscribe] = {redis_run_psubscribe, NOT_IN_MULTI},
     [REDIS_COMMAND_publish] = {redis_run_publish},
@@ -66,6 +67,14 @@ static void run_function(RedisConnection *connection, RedisArgs args, RespOut ou
         resp_write_error(out, LIT("ERR FUNCTION FLUSH only supports SYNC|ASYNC option"));
     else
         resp_write_ok(out);
+}
+
+/* There are no modules. Tools ask for the list when they connect, to choose their commands. */
+static void run_module(RedisConnection *connection, RedisArgs args, RespOut out) {
+    if (!redis_is_word(args.at[1], "list"))
+        redis_refuse_subcommand(connection, args, out);
+    else if (redis_check_arity(connection, args, 2, 2, out))
+        resp_write_array(out, 0);
 }
 
 /* READONLY allows stale reads, and the port makes none. redis-cli sends it for --bigkeys. */
