@@ -2,6 +2,7 @@
 
 #include "io/clock.h"
 #include "journal/journal_private.h"
+#include "store/format/upload_prefix.h"
 
 /* A group counts as doing bulk work for so long after its turn has come. */
 enum { BULK_NS = 500 * NS_PER_MS };
@@ -18,6 +19,15 @@ static bool has_new_messages(const Record *record) {
            (record->type == RECORD_BLOB && !(record->flags & RECORD_BLOB_INSTEAD));
 }
 
+/* A multipart upload begins with such a record, before its group has done any bulk work. */
+static bool is_upload_record(const Record *entry) {
+    Record first;
+
+    return entry->type == RECORD_TXN_PRIVATE &&
+           record_parse_trusted(entry->payload, &first, &(size_t){0}) == OK &&
+           slice_starts_with(first.subject, LIT(UPLOAD_SUBJECT_PREFIX));
+}
+
 void group_share_note(Journal *journal, JournalGroup *group, const Record *entry) {
     DiskShare *share = journal_disk_share(journal);
     const uint64_t bytes = entry->payload.len;
@@ -26,7 +36,7 @@ void group_share_note(Journal *journal, JournalGroup *group, const Record *entry
         return;
     if (disk_share_is_large(share, bytes))
         group_share_charge(journal, group, bytes);
-    else if (!group_share_is_bulk(group))
+    else if (!group_share_is_bulk(group) && !is_upload_record(entry))
         disk_share_note_small(share, journal->home->now_ns);
 }
 

@@ -17,7 +17,7 @@ from botocore.exceptions import ClientError
 from lib.paths import ROOT
 from lib.s3.deployments import MIB, PASSWORD, USER, error_of
 from lib.s3.objects import CHUNK, END, A, B, C, Upload, chunks_of, listed, state, subjects, until_messages
-from lib.s3.port import crc32
+from lib.s3.port import crc32, text_of
 from lib.server import HANG_S, until
 from run import test
 
@@ -40,6 +40,15 @@ def read_by_nats(servers, *keys, at=0):
             return [await store.get(key) for key in keys]
 
     return asyncio.run(read())
+
+
+@test()
+def the_beginning_of_an_upload_does_not_slow_bulk_work(context):
+    with context.start() as servers:
+        bucket_and_follower(servers)
+        Upload(servers.client(), "key")
+        for member in servers:
+            assert re.search(r"(?m)^holdwater_bulk_limit_bytes_per_second\S* (\d+)$", text_of(member.monitor + "/metrics"))[1] == "0"
 
 
 @test()

@@ -3,8 +3,7 @@
 #pragma once
 
 #include "object/object.h"
-
-#define UPLOAD_SUBJECT_PREFIX "$HW.U."
+#include "store/format/upload_prefix.h"
 
 enum {
     UPLOAD_ID_LEN = 32,
