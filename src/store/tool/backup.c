@@ -652,7 +652,9 @@ static Status run(Backup *backup) {
                     status == ERR_BUSY ? "another backup writes there" : "BACKUP.lock not locked");
     if (backup->options.free_min)
         backup->space = shared_space_measure(backup->scan.dir, backup->target);
+    backup->scan.avoids_cache = true;
     status = copy_all(backup);
+    store_scan_drop_segment(&backup->scan); /* the description reads segments too */
     end_unfinished(backup, backup->has_met_store);
     vec_done(&backup->unfinished);
     if (status == OK)

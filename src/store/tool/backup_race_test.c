@@ -103,10 +103,14 @@ WRAP(Status, disk_read, DiskFile *file, void *to, size_t len, uint64_t offset) {
     if (!first || len != SEGMENT_BYTES)
         return __real_disk_read(file, to, len, offset);
     overtaken_at = 0;
-    assert_int_equal(__real_disk_read(file, to, first, offset), OK);
+    static char early[SEGMENT_BYTES]; /* an unbuffered read cannot end within a page */
+    assert_int_equal(__real_disk_read(file, to, len, offset), OK);
+    memcpy(early, to, first);
     for (int i = 0; i < OVERTAKING; i++)
         write_block();
-    return __real_disk_read(file, (char *)to + first, len - first, offset + first);
+    const Status status = __real_disk_read(file, to, len, offset);
+    memcpy(to, early, first);
+    return status;
 }
 
 WRAP(Status, disk_open, const char *path, int flags, DiskFile **out_file) {

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/sort.h"
 #include "io/disk.h"
+#include "io/io_memory.h"
 #include "io/memory_use.h"
 #include "store/format/block_find.h"
 #include "store/format/key_file.h"
@@ -141,17 +142,23 @@ char *store_scan_path(const StoreScan *scan, uint64_t segment) {
     return path_numbered(log, "", segment, ".log");
 }
 
+void store_scan_drop_segment(StoreScan *scan) {
+    mem_free(scan->bytes);
+    scan->bytes = NULL;
+    scan->bytes_len = scan->bytes_cap = 0;
+}
+
 static Status make_room(StoreScan *scan, uint64_t size) {
     if (size > UINT64_C(1) << LOG_POSITION_OFFSET_BITS)
         return ERR_VERSION;
     if (size <= scan->bytes_cap)
         return OK;
-    mem_free(scan->bytes);
-    scan->bytes_cap = 0;
-    scan->bytes = NULL;
+    store_scan_drop_segment(scan);
     if (!memory_claim_when_free(size))
         return ERR_MEMORY;
     scan->bytes = mem_try_alloc(size);
+    if (scan->bytes && size > 2 * IO_MEMORY_HUGE_BYTES) /* it saves most of the page faults */
+        (void)io_memory_prefer_huge(scan->bytes, size - IO_MEMORY_HUGE_BYTES);
     if (scan->bytes)
         memset(scan->bytes, 0, size); /* so that the process's size shows it */
     memory_unclaim(size);
@@ -175,6 +182,25 @@ static Status read_pages(StoreScan *scan, DiskFile *file, uint64_t from, uint64_
         vec_push(&scan->unreadable, at);
     }
     return OK;
+}
+
+/* The log is written past the page cache, so a buffered read would only fill the cache with pages
+ * that nobody needs again. False: a buffered read has to do it, and tells what is wrong. */
+static bool read_uncached(StoreScan *scan, const char *path, uint64_t len) {
+    enum { PIECE_BYTES = 1024 * 1024 }; /* a commit may have to wait for one */
+    DiskFile *file;
+    if (len % DISK_ALIGN || disk_open(path, DISK_READ | DISK_DIRECT, &file) != OK)
+        return false;
+    char *piece = io_memory_new(IO_MEMORY_HUGE_BYTES);
+    bool is_read = true;
+    for (uint64_t at = 0; at < len && is_read; at += PIECE_BYTES) {
+        const size_t bytes = len - at < PIECE_BYTES ? (size_t)(len - at) : PIECE_BYTES;
+        is_read = disk_read(file, piece, bytes, at) == OK;
+        memcpy(scan->bytes + at, piece, bytes);
+    }
+    io_memory_free(piece, IO_MEMORY_HUGE_BYTES);
+    disk_close(file);
+    return is_read;
 }
 
 /* The server may overtake the read: then blocks are missing or torn, and later ones are there. It
@@ -211,7 +237,7 @@ Status store_scan_read(StoreScan *scan, uint64_t segment) {
         status = disk_size(file, &size);
         if (status == OK)
             status = make_room(scan, size);
-        if (status == OK && size)
+        if (status == OK && size && !(scan->avoids_cache && read_uncached(scan, path, size)))
             status = read_pages(scan, file, 0, size);
         is_cut = status == ERR_RANGE && size != before;
     } while (is_cut); /* by the server, behind its blocks, while it was read */

@@ -32,6 +32,7 @@ typedef struct StoreScan {
     CipherHead cipher_head;
     char *records; /* decrypted, of one block */
     uint64_t records_cap;
+    bool avoids_cache; /* the owner sets it if it reads the whole log, and each segment once */
 } StoreScan;
 
 typedef struct ScanBlock {
@@ -52,6 +53,8 @@ MUST_CHECK Status store_scan_unlock(StoreScan *scan, Slice key);
 MUST_CHECK Status store_scan_records(StoreScan *scan, const ScanBlock *block, Slice *out_records);
 /* The whole file. ERR_NOT_FOUND: the store has recycled it, maybe during the read. */
 MUST_CHECK Status store_scan_read(StoreScan *scan, uint64_t segment);
+/* Frees the bytes of the segment read last. */
+void store_scan_drop_segment(StoreScan *scan);
 /* The disk did not give a page of the segment read last that begins in [from, to). */
 bool store_scan_has_unreadable(const StoreScan *scan, uint64_t from, uint64_t to);
 /* The next block that begins at or after at, which follows previous (NULL: any); false: no more. */
