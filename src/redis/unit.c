@@ -142,10 +142,12 @@ typedef struct LastMessage {
 
 static void find_last(void *cookie) {
     LastMessage *last = cookie;
+    const MsgSlot *slot = last->seq ? msg_index_get(last->stream->index, last->seq) : NULL;
 
-    last->seq = stream_last_of(last->stream, last->subject);
-    if (last->seq)
-        last->slot = *msg_index_get(last->stream->index, last->seq);
+    if (!slot && (last->seq = stream_last_of(last->stream, last->subject)))
+        slot = msg_index_get(last->stream->index, last->seq);
+    if (slot)
+        last->slot = *slot;
 }
 
 /* The keys that clients name lie all over the log, so nothing is read ahead. */
@@ -207,9 +209,10 @@ static bool index_suffices(const Unit *unit, const LastMessage *last, Need need)
            (need == NEED_EXISTENCE && is_young && !(last->slot.size & MSG_HAS_TTL));
 }
 
-/* Without NEED_MESSAGE, the result may have only seq and exists. */
-static Key read_key(Unit *unit, Slice subject, Need need) {
-    LastMessage last = {.stream = unit_stream(unit), .subject = subject};
+/* Without NEED_MESSAGE, the result may have only seq and exists. seq is the subject's last one, or
+ * 0 if that is unknown. */
+static Key read_key(Unit *unit, Slice subject, uint64_t seq, Need need) {
+    LastMessage last = {.stream = unit_stream(unit), .subject = subject, .seq = seq};
 
     unit_count_work(unit, 1);
     if (!last.stream || unit_has_failed(unit))
@@ -240,19 +243,19 @@ static Key read_key(Unit *unit, Slice subject, Need need) {
 }
 
 Key unit_read(Unit *unit, Slice subject) {
-    return read_key(unit, subject, NEED_MESSAGE);
+    return read_key(unit, subject, 0, NEED_MESSAGE);
 }
 
-bool unit_has_subject(Unit *unit, Slice subject) {
-    return read_key(unit, subject, NEED_EXISTENCE).exists;
+bool unit_has_subject(Unit *unit, Slice subject, uint64_t seq) {
+    return read_key(unit, subject, seq, NEED_EXISTENCE).exists;
 }
 
-bool unit_counts_subject(Unit *unit, Slice subject) {
-    return read_key(unit, subject, NEED_COUNT).exists;
+bool unit_counts_subject(Unit *unit, Slice subject, uint64_t seq) {
+    return read_key(unit, subject, seq, NEED_COUNT).exists;
 }
 
 bool unit_read_private(Unit *unit, Slice subject, Slice *out_bytes) {
-    const Key key = read_key(unit, subject, NEED_PAYLOAD);
+    const Key key = read_key(unit, subject, 0, NEED_PAYLOAD);
 
     *out_bytes = key.message.value.bytes;
     return key.exists;
@@ -357,7 +360,7 @@ static Slice author_of_call(const Unit *unit) {
 bool unit_delete(Unit *unit, Slice key) {
     const Slice subject = unit_subject_of(unit, key);
 
-    if (!unit_has_subject(unit, subject))
+    if (!unit_has_subject(unit, subject, 0))
         return false;
     unit_write(unit, subject, &(KeyMessage){.author = author_of_call(unit), .is_marker = true});
     return true;

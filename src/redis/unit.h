@@ -67,11 +67,12 @@ Slice unit_subject_prefix(const Unit *unit);
  * which outdates cursors and borrowed subjects. False means that the unit has failed. */
 bool unit_look_up(Unit *unit, void (*lookups)(void *cookie), void *cookie);
 /* This tells whether the key of a subject exists for the unit, as unit_get would. It reads the
- * message only if the index cannot tell, and does not count as a use of the key. */
-bool unit_has_subject(Unit *unit, Slice subject);
+ * message only if the index cannot tell, and does not count as a use of the key. seq is 0, or the
+ * last sequence of the subject as this unit has found it in the index, which saves a look-up. */
+bool unit_has_subject(Unit *unit, Slice subject, uint64_t seq);
 /* This never reads a message, so it is also true for a key that has expired within about the last
  * second. DBSIZE counts such keys in Redis too. */
-bool unit_counts_subject(Unit *unit, Slice subject);
+bool unit_counts_subject(Unit *unit, Slice subject, uint64_t seq);
 /* This waits until the stream has its SubjectOrder. False means that the unit has failed. */
 bool unit_wait_for_order(Unit *unit);
 /* The round has written so many subjects so far, deleted ones included. The stream may lack them.

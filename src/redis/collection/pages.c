@@ -102,7 +102,7 @@ static uint64_t find_free_number(Unit *unit, Subject parent, uint64_t *end) {
     for (unsigned tries = 1;; tries++) {
         const uint64_t number = 1 + rand_below(&unit_stream(unit)->group.home->rand, *end - 1);
         const Subject subject = below(parent, number);
-        if (!unit_counts_subject(unit, SUBJECT_SLICE(subject)))
+        if (!unit_counts_subject(unit, SUBJECT_SLICE(subject), 0))
             return number;
         if (tries % TRIES_MAX == 0 && *end < END_MAX)
             *end *= 2;
@@ -130,7 +130,7 @@ bool tree_record_read(Unit *unit, uint64_t id, TreeRecord *out_record) {
 
 bool tree_has_record(Unit *unit, uint64_t id) {
     const Subject subject = below(IDS, id);
-    return unit_counts_subject(unit, SUBJECT_SLICE(subject));
+    return unit_counts_subject(unit, SUBJECT_SLICE(subject), 0);
 }
 
 void tree_record_remove(Unit *unit, uint64_t id) {
@@ -162,7 +162,7 @@ uint64_t tree_ids_end(Unit *unit) {
 
 bool tree_page_remove(Unit *unit, uint64_t id, uint64_t number) {
     const Subject subject = below(below(IDS, id), number);
-    const bool is_there = unit_counts_subject(unit, SUBJECT_SLICE(subject));
+    const bool is_there = unit_counts_subject(unit, SUBJECT_SLICE(subject), 0);
 
     if (is_there)
         unit_remove_private(unit, SUBJECT_SLICE(subject));

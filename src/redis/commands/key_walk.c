@@ -44,7 +44,8 @@ static void collect_written(KeyWalk *walk) {
 }
 
 void key_walk_init(KeyWalk *walk, Unit *unit, Slice pattern, Slice after) {
-    *walk = (KeyWalk){.unit = unit, .pattern = pattern_of(pattern)};
+    *walk =
+        (KeyWalk){.batch_max = KEY_WALK_BATCH_MAX, .unit = unit, .pattern = pattern_of(pattern)};
     walk->is_last_batch = !unit_stream(unit);
     buf_append(&walk->subject, after);
     buf_append(&walk->prefix, unit_subject_prefix(unit));
@@ -73,15 +74,18 @@ static void look_up_batch(void *cookie) {
     if (!subjects->order || !subject_order_is_built(subjects->order))
         return;
     OrderCursor cursor = subject_order_seek(subjects->order, has_begun ? after : prefix, has_begun);
-    while (walk->batch_len < KEY_WALK_BATCH_MAX && walk->batch.len < BATCH_BYTES) {
+    while (walk->batch_len < walk->batch_max && walk->batch.len < BATCH_BYTES) {
         const SubjectId id = subject_order_next(subjects->order, &cursor);
-        const Slice subject = id ? subject_entry_text(subject_index_entry(subjects, id)) : LIT("");
-        walk->is_last_batch = !slice_starts_with(subject, prefix);
+        const SubjectEntry *entry = id ? subject_index_entry(subjects, id) : NULL;
+        const Slice subject = entry ? subject_entry_text(entry) : LIT("");
+        walk->is_last_batch = !entry || !slice_starts_with(subject, prefix);
         if (walk->is_last_batch)
             return;
+        walk->batch_seqs[walk->batch_len] = entry->count ? entry->last : 0;
         buf_append(&walk->batch, subject);
         walk->batch_ends[walk->batch_len++] = walk->batch.len;
     }
+    walk->batch_max = KEY_WALK_BATCH_MAX;
 }
 
 bool key_walk_has_more(KeyWalk *walk) {
@@ -93,6 +97,7 @@ bool key_walk_has_more(KeyWalk *walk) {
 }
 
 static Slice take_subject(KeyWalk *walk) {
+    walk->seq = 0;
     if (walk->batch_at == walk->batch_len)
         return walk->written.at[walk->written_at++];
     const size_t at = walk->batch_at, begin = at ? walk->batch_ends[at - 1] : 0;
@@ -101,7 +106,8 @@ static Slice take_subject(KeyWalk *walk) {
                           ? subject_order_compare(stored, walk->written.at[walk->written_at])
                           : -1;
 
-    walk->batch_at += order <= 0;
+    if (order <= 0)
+        walk->seq = walk->batch_seqs[walk->batch_at++];
     return order < 0 ? stored : walk->written.at[walk->written_at++];
 }
 
@@ -118,5 +124,6 @@ bool key_walk_step(KeyWalk *walk) {
 }
 
 bool key_walk_visit(KeyWalk *walk) {
-    return key_walk_step(walk) && unit_has_subject(walk->unit, buf_slice(&walk->subject));
+    return key_walk_step(walk) &&
+           unit_has_subject(walk->unit, buf_slice(&walk->subject), walk->seq);
 }

@@ -8,8 +8,10 @@
 enum { KEY_WALK_BATCH_MAX = 128 };
 
 typedef struct KeyWalk {
-    Buf subject; /* The walk has visited this one last. */
-    Buf key;     /* It belongs to the subject if the visit has found a key. */
+    Buf subject;      /* The walk has visited this one last. */
+    Buf key;          /* It belongs to the subject if the visit has found a key. */
+    uint64_t seq;     /* It is the subject's last one in the stream, or 0 if that is unknown. */
+    size_t batch_max; /* The owner may lower it for the first batch, if it expects to stop early. */
     /* The rest is private. */
     Unit *unit;
     Pattern pattern;
@@ -20,6 +22,7 @@ typedef struct KeyWalk {
     /* These are copies of the stream's next subjects, as the index can change between turns. */
     Buf batch;
     size_t batch_ends[KEY_WALK_BATCH_MAX];
+    uint64_t batch_seqs[KEY_WALK_BATCH_MAX];
     size_t batch_len, batch_at;
     bool is_last_batch;
 } KeyWalk;

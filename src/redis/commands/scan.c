@@ -41,7 +41,8 @@ void command_dbsize(Unit *unit, RedisArgs) {
 
     key_walk_init(&walk, unit, LIT("*"), (Slice){0});
     while (key_walk_has_more(&walk))
-        count += key_walk_step(&walk) && unit_counts_subject(unit, buf_slice(&walk.subject));
+        count +=
+            key_walk_step(&walk) && unit_counts_subject(unit, buf_slice(&walk.subject), walk.seq);
     key_walk_done(&walk);
     resp_write_integer(unit_out(unit), count);
 }
@@ -114,6 +115,7 @@ static size_t write_page(Unit *unit, KeyWalk *walk, const ScanOptions *options) 
     const uint64_t visits_max = least(most(wanted, SCAN_VISITS_MIN), SCAN_VISITS_MAX);
     size_t count = 0, bytes = 0;
 
+    walk->batch_max = least(wanted + 1, walk->batch_max);
     for (size_t visits = 0; key_walk_has_more(walk); visits++) {
         if ((count == wanted || visits == visits_max || bytes >= SCAN_PAGE_BYTES) &&
             unit_stream(unit))
