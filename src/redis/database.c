@@ -27,6 +27,7 @@ static void stop(ObjectState *state) {
 
     sweep_forget(&database->sweep);
     round_stop(&database->round);
+    collections_forget(&database->reader);
 }
 
 static void on_removed(ObjectState *state, const MsgSlot *slot) {

@@ -60,6 +60,7 @@ struct Unit {
     Arena *arena;
     size_t work_us; /* since the read or the turn began */
     uint64_t total_work_us;
+    KeptCollections *kept; /* It is NULL unless a collection was used just now. */
 
     /* These belong to the call. */
     ApiCall *call;
@@ -120,7 +121,6 @@ struct Round {
     VEC(RoundCall) calls;
     Buf answers, receipts;
     Writes writes;
-    KeptCollections *kept; /* It is NULL unless the units run and have used a collection. */
     bool may_grow, is_flush;
     RoundAdmission admission;
     ApiError refusal; /* Its text is static. */
@@ -190,8 +190,8 @@ void collections_close(Unit *unit);
 
 /* ---- collection/kept.c ---- */
 
-/* The round's units have run. */
-void collections_forget(Round *round);
+/* This frees the collections that earlier commands have left parsed. */
+void collections_forget(Unit *unit);
 
 /* ---- unit_run.c: the units of a call ---- */
 

@@ -143,5 +143,5 @@ void round_run(void *cookie) {
         sweep_run(unit->database);
     if (unit->database->waiters)
         waiters_look(unit->database->waiters);
-    collections_forget(round);
+    collections_forget(unit);
 }

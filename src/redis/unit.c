@@ -27,6 +27,7 @@ void unit_init(Unit *unit, Database *database, Slice bucket) {
 }
 
 void unit_done(Unit *unit) {
+    collections_forget(unit);
     buf_done(&unit->watched);
     buf_done(&unit->published);
     buf_done(&unit->awaited);

@@ -25,7 +25,8 @@ typedef struct Value {
     /* The bucket's own TTL ends the key then, whatever expires_ms says; 0 means never. TTL and its
      * kin report the earlier of both. unit_set ignores it, as each write begins that time anew. */
     int64_t ages_out_ms;
-    /* No other value of any key has it during the round. unit_set ignores it. */
+    /* No other value of any key has it during the round. In a read it is the sequence. unit_set
+     * ignores it. */
     uint64_t version;
 } Value;
 

@@ -170,10 +170,28 @@ def a_missing_page_is_an_error_where_nothing_evicts(context):
     with context.start() as servers, servers.client() as client, servers.wire() as wire:
         push(client, "list", range(300))
         subjects = servers.stream_info(subjects_filter="$HW.C.*.*")["state"]["subjects"]
+        # The leader keeps the pages of this read for a moment.
+        assert len(client.call("LRANGE", "list", 0, -1)) == 300
         ask(wire, "STREAM.PURGE.KV_redis0", {"filter": min(subjects)})
         assert "one of its pages is missing" in client.call("LRANGE", "list", 0, -1).text
         assert client.call("DEL", "list") == 1
         until_swept(servers)
+
+
+@test()
+def a_read_sees_each_change_of_a_collection_that_was_just_read(context):
+    with context.start() as servers, servers.client() as client:
+        for key, count in ("small", 3), ("large", 300):
+            wanted = [element(number) for number in range(count)]
+            push(client, key, range(count))
+            for number in range(count, count + 50):
+                assert client.call("LRANGE", key, 0, -1) == wanted
+                assert client.call("LRANGE", key, 0, -1) == wanted
+                wanted[number % count] = element(number)
+                client.ok("LSET", key, number % count, element(number))
+            assert client.call("LRANGE", key, 0, -1) == wanted
+            assert client.call("DEL", key) == 1
+            assert client.call("LRANGE", key, 0, -1) == []
 
 
 @test(servers=(1,))

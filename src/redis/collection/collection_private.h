@@ -45,7 +45,7 @@ void collection_index(Collection *collection);
 /* The collection gets pages. */
 void collection_grow(Collection *collection);
 
-/* The collection is saved. True means that the round has taken its trees. */
+/* The collection is saved. True means that its trees are kept for a later command. */
 bool collection_keep(const Collection *collection);
 /* The collection is new, and has its version. True means that it has got the elements. */
 bool collection_take_kept(Collection *collection);
