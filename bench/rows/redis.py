@@ -1,6 +1,7 @@
 """The rows of the Redis port. go_load/command.go explains how their commands are written."""
 
 import json
+import time
 
 from harness import ROOT, Figures, cpu_us
 from lib.resp.wire import Resp  # type: ignore[import-not-found]
@@ -26,7 +27,9 @@ def emptied(servers: Deployment) -> str:
     return servers.addresses("redis", servers.leader("KV_redis0"))[0]
 
 
-def load(options: str, do: str = "", fill: str = "", *, writes: bool = True) -> Load:
+def load(
+    options: str, do: str = "", fill: str = "", *, writes: bool = True, pause_s: float = 0
+) -> Load:
     """{n} is the size of the input. {keys} and {sets} repeat for each key."""
 
     def run_load(servers: Deployment, size: int) -> Figures:
@@ -38,7 +41,9 @@ def load(options: str, do: str = "", fill: str = "", *, writes: bool = True) -> 
         words += ["--do", do.format(**blanks), "--fill", fill, "--script", SCRIPT]
         if writes and servers.name == VALKEY and len(servers.pids) > 1:
             words.append("--waitaof")
-        return servers.go_load([emptied(servers)], *words)
+        address = emptied(servers)
+        time.sleep(pause_s)
+        return servers.go_load([address], *words)
 
     return run_load
 
@@ -65,8 +70,8 @@ def read_all(name: str, do: str, fill: str) -> Row:
     return Row(f"Redis {name}", 20, "items", both(one), is_whole=True)
 
 
-def sets(name: str, small: int, servers: int = 3) -> Row:
-    one = load("redis --conns 50 --keys 10000 --size {n}", SET)
+def sets(name: str, small: int, servers: int = 3, pause_s: float = 0) -> Row:
+    one = load("redis --conns 50 --keys 10000 --size {n}", SET, pause_s=pause_s)
     return Row(f"Redis {name}", small, "bytes", both(one), servers, is_whole=True)
 
 
@@ -87,7 +92,8 @@ SCAN = load("redis-scan --keys {n}", fill=SET, writes=False)
 ROWS = [
     sets("SET", 128),
     sets("SET, one server", 128, 1),
-    sets("SET, large values", 5_000),
+    # Large values yield the disk for two seconds after a small write, such as that of the set-up.
+    sets("SET, large values", 5_000, pause_s=2),
     write("SET in pipelines", SET, options=PIPELINES),
     write("INCR", INCR),
     write("SET with an expiry", "SET k# $ EX 3600 -> OK"),
