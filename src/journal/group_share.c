@@ -28,14 +28,29 @@ static bool is_upload_record(const Record *entry) {
            slice_starts_with(first.subject, LIT(UPLOAD_SUBJECT_PREFIX));
 }
 
+/* A round gathers the commands of many clients, so each of its messages counts by itself. */
+static bool is_large(const DiskShare *share, const Record *entry) {
+    Record message;
+    size_t used;
+
+    if (!disk_share_is_large(share, entry->payload.len))
+        return false;
+    if (entry->type != RECORD_ROUND)
+        return true;
+    for (Slice rest = entry->payload; record_parse_trusted(rest, &message, &used) == OK;
+         rest = slice_from_at(rest, used))
+        if (disk_share_is_large(share, message.payload.len))
+            return true;
+    return false;
+}
+
 void group_share_note(Journal *journal, JournalGroup *group, const Record *entry) {
     DiskShare *share = journal_disk_share(journal);
-    const uint64_t bytes = entry->payload.len;
 
     if (group->is_memory || !has_new_messages(entry))
         return;
-    if (disk_share_is_large(share, bytes))
-        group_share_charge(journal, group, bytes);
+    if (is_large(share, entry))
+        group_share_charge(journal, group, entry->payload.len);
     else if (!group_share_is_bulk(group) && !is_upload_record(entry))
         disk_share_note_small(share, journal->home->now_ns);
 }

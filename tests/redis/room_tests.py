@@ -1,11 +1,13 @@
 """Databases that are full: caches evict, and others refuse what grows and go on with what frees."""
 
 import random
+import re
 
 from lib.memory_limit import set_limit
 from lib.resp.buckets import create_bucket, element, until_swept
 from lib.resp.deployments import ACCOUNTS, running
 from lib.resp.wire import Error
+from lib.s3.port import text_of
 from lib.server import until
 from lib.volume import MIB, volume
 from run import test
@@ -124,3 +126,22 @@ def a_cache_of_one_line_evicts_and_keeps_the_keys_that_are_read(context):
         assert state["bytes"] <= 200 * 1024 and state["last_seq"] < 1030
         assert b"maxmemory_policy:noeviction" not in client.call("INFO", "memory")
         assert client.call("SET", "huge", VALUE * 300).code == "OOM"
+
+
+@test()
+def many_small_values_in_one_round_are_no_bulk_work(context):
+    """A server has a limit for bulk work only while it has small writes."""
+
+    def limits_bulk_work(member):
+        return not re.search(r"(?m)^holdwater_bulk_limit_bytes_per_second\S* 0$", text_of(member.monitor + "/metrics"))
+
+    def set_all(values):
+        assert client.call("MSET", *(word for pair in enumerate(values) for word in pair)) == "OK"
+        return True
+
+    with context.start() as servers, servers.client() as client:
+        create_bucket(servers, num_replicas=len(servers))
+        set_all([VALUE, VALUE * 20])
+        assert not any(map(limits_bulk_work, servers))
+        for member in servers:
+            until(lambda member=member: set_all([VALUE] * 40) and limits_bulk_work(member))

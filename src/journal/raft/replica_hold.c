@@ -88,12 +88,13 @@ void replica_hold_note(Replica *replica, const ConsensusMessage *append, Slice r
 
     if (replica->group->id == 0 || append->index != replica_tail_last(&replica->tail))
         return;
-    if (disk_share_is_large(journal_disk_share(journal),
-                            append->commit > append->index + append->count
-                                ? records.len
-                                : records.len / append->count))
+    const bool is_old = append->commit > append->index + append->count;
+    const bool has_first = record_parse_trusted(records, &first, &(size_t){0}) == OK;
+    if ((is_old || !has_first || first.type != RECORD_ROUND) &&
+        disk_share_is_large(journal_disk_share(journal),
+                            is_old ? records.len : records.len / append->count))
         group_share_charge(journal, replica->group, records.len);
-    else if (record_parse_trusted(records, &first, &(size_t){0}) == OK)
+    else if (has_first)
         group_share_note(journal, replica->group, &first);
 }
 
