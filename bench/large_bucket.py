@@ -14,6 +14,8 @@ from typing import Any
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
 from harness import Figures, Generator, Server, Wire, add_generator_options, until
 
+COLD_TIMES = 5  # The first random gets take so many times --time.
+
 
 def show(what: str, figures: Figures) -> None:
     memory = figures["rss_kb"] / 1024
@@ -77,6 +79,9 @@ def main() -> None:
         print(f"stop: {time.monotonic() - began:.2f} s")
         restart(server, "a stop", keys)
         show("first get", generator.run([server], f"{get} --n 1"))
+        # Meanwhile Holdwater reads its log into the page cache and builds its filters, once.
+        cold = f"{get} --window 64 --time {options.time * COLD_TIMES}"
+        show("first random gets, 64 outstanding", generator.run([server], cold))
         for window in (1, 64):
             figures = generator.run([server], f"{get} --window {window} --time {options.time}")
             show(f"random get, {window} outstanding", figures)
