@@ -202,12 +202,18 @@ static Key key_of(Unit *unit, const StoredMsg *msg, uint64_t version) {
 
 typedef enum Need { NEED_COUNT, NEED_EXISTENCE, NEED_PAYLOAD, NEED_MESSAGE } Need;
 
-static bool index_suffices(const Unit *unit, const LastMessage *last, Need need) {
-    const int64_t age_ns = last->stream->config->max_age_ns;
-    const bool is_young = age_ns <= 0 || unit->now_ns + NS_PER_MS - last->slot.time_ns < age_ns;
+static Presence presence_of(const Unit *unit, const MsgSlot *slot) {
+    const int64_t age_ns = unit_stream(unit)->config->max_age_ns;
+    const bool is_young = age_ns <= 0 || unit->now_ns + NS_PER_MS - slot->time_ns < age_ns;
 
-    return need == NEED_COUNT ||
-           (need == NEED_EXISTENCE && is_young && !(last->slot.size & MSG_HAS_TTL));
+    if (slot->is_tombstone)
+        return PRESENCE_DELETED;
+    return is_young && !(slot->size & MSG_HAS_TTL) ? PRESENCE_CERTAIN : PRESENCE_EXPIRING;
+}
+
+Presence unit_presence_of(const Unit *unit, uint64_t seq) {
+    const MsgSlot *slot = seq ? msg_index_get_as_stored(unit_stream(unit)->index, seq) : NULL;
+    return slot ? presence_of(unit, slot) : PRESENCE_UNKNOWN;
 }
 
 /* Without NEED_MESSAGE, the result may have only seq and exists. seq is the subject's last one, or
@@ -232,9 +238,10 @@ static Key read_key(Unit *unit, Slice subject, uint64_t seq, Need need) {
                       written->draft->version);
     if (!unit_look_up(unit, find_last, &last) || !last.seq)
         return (Key){0};
-    if (last.slot.is_tombstone)
+    const Presence presence = presence_of(unit, &last.slot);
+    if (presence == PRESENCE_DELETED)
         return (Key){.seq = last.seq};
-    if (index_suffices(unit, &last, need))
+    if (need == NEED_COUNT || (need == NEED_EXISTENCE && presence == PRESENCE_CERTAIN))
         return (Key){.seq = last.seq, .exists = true};
     unit->work_us += (last.slot.size & MSG_LEN_MASK) / BYTES_PER_US;
     if (!fetch(unit, last.seq))

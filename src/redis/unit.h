@@ -74,6 +74,18 @@ bool unit_has_subject(Unit *unit, Slice subject, uint64_t seq);
 /* This never reads a message, so it is also true for a key that has expired within about the last
  * second. DBSIZE counts such keys in Redis too. */
 bool unit_counts_subject(Unit *unit, Slice subject, uint64_t seq);
+
+/* It is what the index alone knows of a key. */
+typedef enum Presence : uint8_t {
+    PRESENCE_UNKNOWN,
+    PRESENCE_DELETED,
+    PRESENCE_EXPIRING, /* It counts, but only its message tells whether it still exists. */
+    PRESENCE_CERTAIN,
+} Presence;
+
+/* This is a look-up by the rules of index_try.h, for the last sequence of a subject. It ignores the
+ * writes of the round. */
+Presence unit_presence_of(const Unit *unit, uint64_t seq);
 /* This waits until the stream has its SubjectOrder. False means that the unit has failed. */
 bool unit_wait_for_order(Unit *unit);
 /* The round has written so many subjects so far, deleted ones included. The stream may lack them.

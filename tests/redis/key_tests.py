@@ -1,6 +1,7 @@
 """What a comparison with Valkey cannot show: time, large walks, and the same keys in NATS and in backups."""
 
 import asyncio
+import os
 import random
 import shutil
 import tempfile
@@ -151,6 +152,11 @@ def a_scan_returns_each_lasting_key_once_while_others_change(context):
         servers[0].start()
         servers.until_ready()
         with servers.client() as client:
+            assert client.call("KEYS", "none*") == []  # It has made the order, and read no slot.
+            for path in index_files(servers[0]):
+                with open(path) as file:
+                    os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+            assert client.call("DBSIZE") == len(lasting) + len(passing), "with a cold index"
             assert client.call("DEL", *lasting[:1000]) == 1000
             fill(client, [b"user:500:new", lasting[5000]])
             wanted = sorted([*lasting[1000:], *(passing - set(lasting[:1000])), b"user:500:new"])

@@ -11,8 +11,10 @@ enum {
     STAR_RUNS_MAX = 1000,
 };
 
-static bool is_plain(int byte) {
-    return isalnum(byte) || (byte != 0 && strchr("-/_=", byte));
+static inline bool is_plain(int byte) {
+    const int lower = byte | ' ';
+    return (lower >= 'a' && lower <= 'z') || (byte >= '0' && byte <= '9') || byte == '-' ||
+           byte == '/' || byte == '_' || byte == '=';
 }
 
 static int hex_value(char digit) {
@@ -78,7 +80,26 @@ static bool decode_token(Buf *out, Slice token) {
     return token.len > 0;
 }
 
+/* Most keys have no escape and no empty token, so only their dots change. False adds nothing. */
+static bool decode_unescaped(Buf *out, Slice kv_key) {
+    char *to = buf_reserve(out, kv_key.len);
+    char last = ':';
+
+    for (size_t i = 0; i < kv_key.len; i++) {
+        const char byte = kv_key.ptr[i];
+        if (byte == '.' ? last == ':' : byte == '=' || !is_plain((unsigned char)byte))
+            return false;
+        to[i] = last = byte == '.' ? ':' : byte;
+    }
+    if (last == ':')
+        return false;
+    out->len += kv_key.len;
+    return true;
+}
+
 bool redis_key_decode(Buf *out, Slice kv_key) {
+    if (decode_unescaped(out, kv_key))
+        return true;
     for (size_t end; (end = slice_find(kv_key, '.')) < kv_key.len;
          kv_key = slice_from_at(kv_key, end + 1)) {
         if (!decode_token(out, slice_first(kv_key, end)))

@@ -8,9 +8,8 @@
 enum { KEY_WALK_BATCH_MAX = 128 };
 
 typedef struct KeyWalk {
-    Buf subject;      /* The walk has visited this one last. */
+    Slice subject;    /* The walk has visited this one last. It lasts until the walk's next call. */
     Buf key;          /* It belongs to the subject if the visit has found a key. */
-    uint64_t seq;     /* It is the subject's last one in the stream, or 0 if that is unknown. */
     size_t batch_max; /* The owner may lower it for the first batch, if it expects to stop early. */
     /* The rest is private. */
     Unit *unit;
@@ -19,11 +18,14 @@ typedef struct KeyWalk {
     size_t key_at; /* The key begins there in a subject. */
     VEC(Slice) written;
     size_t written_at;
+    Buf after; /* The batch begins behind this subject. */
     /* These are copies of the stream's next subjects, as the index can change between turns. */
     Buf batch;
     size_t batch_ends[KEY_WALK_BATCH_MAX];
     uint64_t batch_seqs[KEY_WALK_BATCH_MAX];
+    Presence batch_presences[KEY_WALK_BATCH_MAX];
     size_t batch_len, batch_at;
+    size_t batch_known; /* So many have a presence. The index lacked a block for the next one. */
     bool is_last_batch;
 } KeyWalk;
 
@@ -36,5 +38,5 @@ bool key_walk_has_more(KeyWalk *walk);
 /* This visits the subject that key_walk_has_more has just found. True means that it is a key that
  * exists and matches. */
 bool key_walk_visit(KeyWalk *walk);
-/* This does the same, but does not ask whether the key exists. */
-bool key_walk_step(KeyWalk *walk);
+/* This does the same by the rule of unit_counts_subject. */
+bool key_walk_count(KeyWalk *walk);

@@ -41,8 +41,7 @@ void command_dbsize(Unit *unit, RedisArgs) {
 
     key_walk_init(&walk, unit, LIT("*"), (Slice){0});
     while (key_walk_has_more(&walk))
-        count +=
-            key_walk_step(&walk) && unit_counts_subject(unit, buf_slice(&walk.subject), walk.seq);
+        count += key_walk_count(&walk);
     key_walk_done(&walk);
     resp_write_integer(unit_out(unit), count);
 }
@@ -141,7 +140,7 @@ void command_scan(Unit *unit, RedisArgs args) {
         return;
     key_walk_init(&walk, unit, options.pattern, stream ? scan_cursor_use(stream, cursor) : LIT(""));
     const size_t count = write_page(unit, &walk, &options);
-    cursor = key_walk_has_more(&walk) ? scan_cursor_new(stream, buf_slice(&walk.subject)) : 0;
+    cursor = key_walk_has_more(&walk) ? scan_cursor_new(stream, walk.subject) : 0;
     key_walk_done(&walk);
     reply_insert_cursor(unit, start, cursor, count);
 }
