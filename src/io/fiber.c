@@ -6,7 +6,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "io/worker.h"
+#include "io/loop.h"
 
 #if __has_feature(address_sanitizer)
 #include <sanitizer/common_interface_defs.h>
@@ -29,8 +29,10 @@ struct Fiber {
     Context own, caller;
     char *mapping;
     void (*run)(void *cookie);
+    void (*interrupt)(void *cookie);
     void *cookie;
     bool is_under_way;
+    Link link; /* in WorkerLoop.fibers */
 };
 
 /* This leaves from, and returns when to has switched back. */
@@ -77,7 +79,7 @@ static void begin_context(Fiber *fiber) {
 #endif
 }
 
-Fiber *fiber_new(void (*run)(void *cookie), void *cookie) {
+Fiber *fiber_new(void (*run)(void *cookie), void (*interrupt)(void *cookie), void *cookie) {
     char *mapping = mmap(NULL, GUARD_BYTES + STACK_BYTES, PROT_NONE,
                          MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);
 
@@ -88,7 +90,8 @@ Fiber *fiber_new(void (*run)(void *cookie), void *cookie) {
         return NULL;
     }
     Fiber *fiber = mem_alloc(sizeof *fiber);
-    *fiber = (Fiber){.mapping = mapping, .run = run, .cookie = cookie};
+    *fiber = (Fiber){.mapping = mapping, .run = run, .interrupt = interrupt, .cookie = cookie};
+    link_init(&fiber->link);
     begin_context(fiber);
     return fiber;
 }
@@ -105,14 +108,23 @@ void fiber_free(Fiber *fiber) {
 }
 
 bool fiber_resume(Fiber *fiber) {
-    if (!fiber->is_under_way)
-        worker_keep_thread(true);
+    WorkerLoop *loop = loop_current();
+
+    if (loop && !fiber->is_under_way)
+        list_push_back(&loop->fibers, &fiber->link);
     switch_context(&fiber->caller, &fiber->own);
     if (!fiber->is_under_way)
-        worker_keep_thread(false);
+        list_remove(&fiber->link);
     return !fiber->is_under_way;
 }
 
 void fiber_yield(Fiber *fiber) {
     switch_context(&fiber->own, &fiber->caller);
+}
+
+void loop_interrupt_fibers(WorkerLoop *loop) {
+    while (!list_is_empty(&loop->fibers)) {
+        const Fiber *fiber = CONTAINER_OF(loop->fibers.next, Fiber, link);
+        fiber->interrupt(fiber->cookie);
+    }
 }

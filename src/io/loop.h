@@ -64,7 +64,7 @@ struct WorkerLoop {
     SharedThread *shared; /* It is NULL for the main worker, and for a lone one. */
     bool is_sharing;      /* That thread runs it now. */
     bool has_blocked;     /* This turn has called worker_will_block. */
-    int thread_keepers;   /* worker_keep_thread counts them. */
+    List fibers;          /* These are under way. */
     Poller poller;
     int event_at, event_count; /* events not yet handled are left for the next turn */
     bool is_quitting;
@@ -149,8 +149,13 @@ void loop_nudge(WorkerLoop *loop);
 
 /* It may change its thread, if it is between two turns. */
 static inline bool loop_may_move(const WorkerLoop *loop) {
-    return loop->thread_keepers == 0;
+    return list_is_empty(&loop->fibers);
 }
+
+/* It is NULL unless the caller runs on a started worker. */
+WorkerLoop *loop_current(void);
+/* The worker has had its last turn, and is still on the thread of that turn. */
+void loop_interrupt_fibers(WorkerLoop *loop);
 
 static inline void loop_move_list(List *to, List *from) {
     list_init(to);

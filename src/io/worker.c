@@ -53,9 +53,9 @@ static Worker *worker_new(Worker **all, unsigned index, unsigned count) {
     loop->read_bytes = LIMIT_READ_BYTES_PER_TURN;
     loop->batches = mem_zalloc((count + 1) * sizeof *loop->batches);
     loop->dirty = mem_zalloc((count + 1) * sizeof *loop->dirty);
-    List *lists[] = {&loop->ready,   &loop->soon,          &loop->hooks,   &loop->readable,
-                     &loop->yielded, &loop->opening,       &loop->flush,   &loop->blocked,
-                     &loop->closing, &loop->lingering.all, &loop->deferred};
+    List *lists[] = {&loop->ready,   &loop->soon,          &loop->hooks,    &loop->readable,
+                     &loop->yielded, &loop->opening,       &loop->flush,    &loop->blocked,
+                     &loop->closing, &loop->lingering.all, &loop->deferred, &loop->fibers};
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++)
         list_init(lists[i]);
     chores_init(loop);

@@ -78,8 +78,6 @@ bool worker_is_this_thread(void);
 
 /* The caller is about to wait for the disk. If it is a worker, no other one waits behind it. */
 void worker_will_block(void);
-/* From a call with true until its call with false, the caller's worker stays on this thread. */
-void worker_keep_thread(bool keeps);
 
 #define ASSERT_HOME(thing) ASSERT(worker_is_current((thing)->home))
 

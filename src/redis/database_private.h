@@ -117,6 +117,7 @@ struct Round {
     Fiber *fiber;
     Wait wait;
     bool is_asked, is_on_fiber, is_stopped;
+    bool is_interrupted; /* It is stopped only because its worker quits, and runs again. */
     Unit unit;
     VEC(RoundCall) calls;
     Buf answers, receipts;

@@ -79,7 +79,7 @@ static void end(Round *round, RoundAdmission next) {
     writes_clear(&round->writes);
     round->phase = ROUND_NONE;
     round->admission = next;
-    round->is_stopped = round->may_grow = round->is_flush = false;
+    round->is_stopped = round->is_interrupted = round->may_grow = round->is_flush = false;
     if (round->is_asked || !list_is_empty(&round->waiting))
         round_ask(round);
 }
@@ -221,8 +221,11 @@ static void go_on(Round *round) {
     round->is_on_fiber = false;
     if (!has_run)
         return;
-    round->is_stopped |= !stream_is_served(stream_of(round));
-    if (round->is_stopped)
+    const bool is_served = stream_is_served(stream_of(round));
+    round->is_stopped |= !is_served;
+    if (round->is_interrupted && is_served)
+        run_again(round, round->admission);
+    else if (round->is_stopped)
         abandon_calls(round);
     else if (round->is_flush)
         purge(round);
@@ -236,7 +239,18 @@ static void go_on(Round *round) {
 
 static void stop_running(Round *round) {
     round->is_stopped = true;
+    round->is_interrupted = false;
     round->unit.state = UNIT_POSTPONED;
+}
+
+static void interrupt(void *cookie) {
+    Round *round = cookie;
+    const bool was_stopped = round->is_stopped;
+
+    stop_running(round);
+    round->is_interrupted = !was_stopped;
+    wait_cancel(&round->wait);
+    go_on(round);
 }
 
 static void on_wait_over(Wait *wait, WaitEnd end) {
@@ -252,7 +266,7 @@ static void on_drained(QueuedPause *pause) {
     Stream *stream = stream_of(round);
 
     if (!round->fiber)
-        round->fiber = fiber_new(round_run, round);
+        round->fiber = fiber_new(round_run, interrupt, round);
     /* The bucket's config may have changed since the calls arrived. */
     if (!round->fiber || !may_run(stream)) {
         round->is_stopped = true;

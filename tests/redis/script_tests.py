@@ -539,3 +539,17 @@ def loaded_scripts_do_not_cross_a_leafnode_of_the_system_account(context):
         assert len(client.call("SCRIPT", "LOAD", "return 'private'")) == 40
         until(lambda: has_crossed(b"after"), "a later message")
         assert set(seen) == {b"before", b"after"}
+
+
+@test(servers=(1,))
+def a_script_counts_once_when_a_reload_pauses_the_workers(context):
+    slow = "local n = redis.call('incr', 'n') for i = 1, 2e6 do end return n"
+    with context.start() as servers, servers.client() as client:
+        client.ok("SET", "n", 0)
+        for turn in range(3):
+            client.send_bytes(encode("EVAL", slow, 0) * 20)
+            counts = [client.read()]
+            servers.cluster.room = f"max_mem: {101 + turn}MB, max_file: 4GB"
+            servers[0].reload()
+            counts += [client.read() for _ in range(19)]
+            assert counts == list(range(20 * turn + 1, 20 * turn + 21))

@@ -195,10 +195,12 @@ static void run_turn(SharedThread *shared, uint64_t index, bool has_events) {
         loop_fetch_events(loop, false);
     const TurnCost cost = loop_act_measured(loop, &shared->load);
     shared->spent_ns[index] += cost.took_ns;
-    if (loop->is_quitting)
+    if (loop->is_quitting) {
+        loop_interrupt_fibers(loop);
         give_back(shared, index);
-    else if (cost.is_heavy || (shared->leaving & set_of(index)))
+    } else if (cost.is_heavy || (shared->leaving & set_of(index))) {
         set_apart(shared, index);
+    }
 }
 
 static WorkerSet find_due(const SharedThread *shared) {

@@ -164,15 +164,44 @@ static void resume_fiber(Worker *here) {
     (void)fiber_resume(fiber);
 }
 
+static pthread_t interrupted_on;
+static unsigned interruptions;
+
+static void interrupt(void *cookie) {
+    (void)cookie;
+    interrupted_on = pthread_self();
+    interruptions += fiber_resume(fiber);
+}
+
 static void a_worker_keeps_its_thread_while_a_fiber_is_under_way(void **state) {
     (void)state;
-    fiber = fiber_new(yield_once, NULL);
+    fiber = fiber_new(yield_once, interrupt, NULL);
     const pthread_t first = call_on(0, resume_fiber);
 
     await_apart(work_heavily);
     assert_true(pthread_equal(call_on(0, resume_fiber), first));
     assert_false(pthread_equal(call_on(0, NULL), first));
     fiber_free(fiber);
+}
+
+static void restart_during_a_fiber(void) {
+    fiber = fiber_new(yield_once, interrupt, NULL);
+    interruptions = 0;
+    const pthread_t first = call_on(0, resume_fiber);
+
+    workers_join(all);
+    assert_int_equal(interruptions, 1);
+    assert_true(pthread_equal(interrupted_on, first));
+    fiber_free(fiber);
+    assert_int_equal(workers_start(all), OK);
+}
+
+static void a_fiber_ends_on_its_thread_before_its_worker_quits(void **state) {
+    (void)state;
+    restart_during_a_fiber();
+    await_sharing();
+    await_apart(work_heavily);
+    restart_during_a_fiber();
 }
 
 static Watch watch;
@@ -252,6 +281,7 @@ int main(void) {
         TEST(the_busiest_worker_leaves_a_full_thread),
         TEST(nobody_waits_behind_a_worker_that_blocks),
         TEST(a_worker_keeps_its_thread_while_a_fiber_is_under_way),
+        TEST(a_fiber_ends_on_its_thread_before_its_worker_quits),
         TEST(input_and_timers_wake_the_shared_thread),
         TEST(mail_keeps_its_order_while_workers_move_and_restart),
     };

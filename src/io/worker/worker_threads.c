@@ -41,9 +41,8 @@ void worker_will_block(void) {
         shared_thread_clear(current->loop->shared, current->loop);
 }
 
-void worker_keep_thread(bool keeps) {
-    if (current != NULL)
-        current->loop->thread_keepers += keeps ? 1 : -1;
+WorkerLoop *loop_current(void) {
+    return current != NULL ? current->loop : NULL;
 }
 
 TurnCost loop_act_measured(WorkerLoop *loop, ThreadLoad *load) {
@@ -87,6 +86,7 @@ void worker_run(Worker *worker) {
         while (!loop->is_quitting)
             run_alone(loop, CALM_NS + (CALM_PER_MOVE * shared_thread_lend(loop->shared, loop)));
     }
+    loop_interrupt_fibers(loop);
     /* The last flush may have closed connections, and that makes mail. */
     while (conns_finish_closing(loop) || loop->dirty_count != 0)
         loop_post_mail(loop);
