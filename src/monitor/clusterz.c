@@ -20,6 +20,7 @@ typedef struct Clusterz {
     Buf account, stream;
     size_t limit;
     unsigned parts;
+    RedisUse redis;
     Diagnosis *diagnosis; /* NULL: no cluster */
 } Clusterz;
 
@@ -30,6 +31,8 @@ static void visit(Gather *gather, Worker *here) {
     if (!here->jetstream)
         return;
     verdict_visit(&all->verdict, here->jetstream);
+    if (all->facts->add_redis_use)
+        all->facts->add_redis_use(all->facts->cookie, here, &all->redis);
     if (here->jetstream->catalog)
         all->diagnosis = diagnosis_new_with(here->jetstream->catalog, query, all->parts);
 }
@@ -44,6 +47,16 @@ static void write_use(Buf *out, const ResourceUse *use) {
         json_add_u64(out, "memory_used_bytes", use->memory_used);
         json_add_u64(out, "memory_limit_bytes", use->memory_size);
     }
+    buf_append_char(out, '}');
+}
+
+static void write_redis(Buf *out, const RedisUse *use) {
+    if (!use->has_port)
+        return;
+    buf_append_lit(out, ",\"redis\":{");
+    json_add_u64(out, "connections", use->connections);
+    json_add_u64(out, "commands", use->commands);
+    json_add_u64(out, "refused_commands", use->refused_commands);
     buf_append_char(out, '}');
 }
 
@@ -268,6 +281,7 @@ static void finish(Gather *gather) {
     monitor_write_head(out, all->facts);
     write_verdict(out, all);
     monitor_write_backup(out, all->facts);
+    write_redis(out, &all->redis);
     if (all->diagnosis)
         write_cluster(out, all->diagnosis, buf_slice(&all->settled.reason));
     buf_append_char(out, '}');

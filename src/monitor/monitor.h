@@ -4,6 +4,11 @@
 #include "jetstream/start/jetstream.h"
 #include "monitor/page.h"
 
+typedef struct RedisUse {
+    bool has_port;
+    uint64_t connections, commands, refused_commands;
+} RedisUse;
+
 typedef struct MonitorFacts { /* a reload changes jetstream and config_load_ns, on the main worker
                                */
     Slice server_id, server_name;
@@ -26,6 +31,8 @@ typedef struct MonitorFacts { /* a reload changes jetstream and config_load_ns, 
     bool (*lacks_accounts)(void *cookie);
     /* The name that its JWT gives that account, or account; on the main worker. May be NULL. */
     Slice (*name_tag)(void *cookie, Slice account);
+    /* It runs on the worker here, and adds that worker's part. It may be NULL. */
+    void (*add_redis_use)(void *cookie, const Worker *here, RedisUse *sum);
     void *cookie;
 } MonitorFacts;
 

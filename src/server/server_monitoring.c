@@ -9,6 +9,7 @@
 #include "io/clock.h"
 #include "proto/url.h"
 #include "server/server_private.h"
+#include "server/server_redis.h"
 #include "server/system/accountz.h"
 
 /* "", or with a slash in front and none behind. */
@@ -91,6 +92,7 @@ Status server_open_monitoring(Server *server) {
         .is_expired = is_expired,
         .lacks_accounts = lacks_accounts,
         .name_tag = name_tag,
+        .add_redis_use = server_add_redis_use,
         .cookie = server};
     own_check_set_source(server_check_self, server);
     server->pages = pages_new();

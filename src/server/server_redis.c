@@ -41,6 +41,19 @@ RedisAddress server_redis_address(const Options *all, uint16_t port, Arena *aren
     return (RedisAddress){arena_copy(arena, host), port};
 }
 
+void server_add_redis_use(void *cookie, const Worker *here, RedisUse *sum) {
+    const Server *server = cookie;
+    RedisStats stats = {0};
+
+    if (!server->redis)
+        return;
+    redis_port_add_stats(server->redis, here, &stats);
+    sum->has_port = true;
+    sum->connections = stats.connections;
+    sum->commands += stats.commands;
+    sum->refused_commands += redis_stats_refused(&stats);
+}
+
 static void add_peer(void *cookie, Slice url) {
     RedisSettings *settings = cookie;
     const Advertised peer = parse_address(url, 0);

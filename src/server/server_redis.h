@@ -3,7 +3,10 @@
 
 #include "config/options.h"
 #include "front/redis/redis_port.h"
+#include "monitor/monitor.h"
 
 /* Clients reach the Redis port here, which is bound to port. The host lies in arena, and is empty
  * if the options name none. */
 RedisAddress server_redis_address(const Options *all, uint16_t port, Arena *arena);
+/* This is MonitorFacts.add_redis_use, and cookie is the server. */
+void server_add_redis_use(void *cookie, const Worker *here, RedisUse *sum);

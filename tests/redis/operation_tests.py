@@ -2,7 +2,9 @@
 
 import base64
 import json
+import os
 import re
+import subprocess
 import urllib.request
 from urllib.parse import unquote, urlsplit
 
@@ -175,3 +177,24 @@ def the_elements_need_the_right_to_read_their_key(context):
             assert next(pages_of(wire, "small.list"))["length"] == 3
             answer = wire.api("HW.ELEMENTS.KV_redis0", {"subject": "$KV.redis0.large.list"})
             assert answer["error"]["err_code"] == 19120, answer
+
+
+def run_command(member, *words, **variables):
+    env = {
+        name: value
+        for name, value in os.environ.items()
+        if not name.startswith(("NATS_", "HOLDWATER_"))
+    }
+    env |= {"NATS_URL": member.url} | variables
+    return subprocess.run(
+        [member.binary, *words], env=env, capture_output=True, text=True, timeout=HANG_S
+    )
+
+
+@test(servers=(1,))
+def the_status_of_a_server_without_logins_has_its_Redis_port(context):
+    with context.start(conf="") as servers, servers.client(password=None) as client:
+        client.ok("SET", "k", "v")
+        assert "not supported" in client.call("PFADD", "k").text
+        done = run_command(servers[0], "status")
+        assert "Redis port of n1: 1 connection, 2 commands, 1 refused" in done.stdout, done

@@ -352,9 +352,10 @@ json_t *status_report_of_page(const json_t *view) {
     size_t i;
 
     json_array_foreach(json_object_get(report, "servers"), i, server) {
-        if (has_text(server, "name", text_of(json_object_get(view, "server"), "name")))
+        if (has_text(server, "name", text_of(json_object_get(view, "server"), "name"))) {
             json_object_set(server, "backup", json_object_get(data, "backup"));
-        else if (!is_offline(server) && !json_object_get(server, "use"))
+            json_object_set(server, "redis", json_object_get(data, "redis"));
+        } else if (!is_offline(server) && !json_object_get(server, "use")) {
             status_add_finding(findings,
                                json_pack("{sssssssssb}", "kind", "no_answer", "severity", "warning",
                                          "text", "it reports no findings, so its health is unknown",
@@ -362,6 +363,7 @@ json_t *status_report_of_page(const json_t *view) {
                                          "If it has an earlier release, use --operator-dir.",
                                          "blocks_restart", true),
                                server);
+        }
     }
     json_object_set_new(report, "only_clusterz", json_true());
     return finish_report(report, view, findings);

@@ -83,6 +83,14 @@ void redis_port_add_stats(const RedisPort *port, const Worker *here, RedisStats 
         sum->refusals[id] += own->refusals[id];
 }
 
+uint64_t redis_stats_refused(const RedisStats *stats) {
+    uint64_t refused = stats->unknown_commands;
+
+    for (size_t id = 0; id < REDIS_COMMAND_COUNT; id++)
+        refused += stats->refusals[id];
+    return refused;
+}
+
 static void write_refusals(Buf *out, Slice labels, Slice command, uint64_t count) {
     Buf all = {0};
 

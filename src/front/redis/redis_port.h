@@ -47,4 +47,6 @@ typedef struct RedisStats {
 
 /* This runs on the worker here. */
 void redis_port_add_stats(const RedisPort *port, const Worker *here, RedisStats *sum);
+/* Unknown commands count too. */
+uint64_t redis_stats_refused(const RedisStats *stats);
 void redis_stats_write_metrics(const RedisStats *stats, Slice labels, Buf *out);

@@ -133,9 +133,6 @@ static void write_redis(Buf *out, Varz *varz) {
         return;
     const RedisAddress own =
         server_redis_address(facts->options, facts->redis_port, varz->gather.main->turn);
-    uint64_t refused = varz->redis.unknown_commands;
-    for (size_t id = 0; id < REDIS_COMMAND_COUNT; id++)
-        refused += varz->redis.refusals[id];
     buf_append_lit(out, ",\"redis\":{");
     json_add_text(out, "host", options->host);
     json_add_u64(out, "port", facts->redis_port);
@@ -146,7 +143,7 @@ static void write_redis(Buf *out, Varz *varz) {
     varz_write_certificate(out, &options->tls);
     json_add_u64(out, "connections", varz->redis.connections);
     json_add_u64(out, "commands", varz->redis.commands);
-    json_add_u64(out, "refused_commands", refused);
+    json_add_u64(out, "refused_commands", redis_stats_refused(&varz->redis));
     json_add_u64(out, "lost_calls", varz->redis.lost_calls);
     buf_append_char(out, '}');
 }
