@@ -121,6 +121,7 @@ struct Round {
     Unit unit;
     VEC(RoundCall) calls;
     Buf answers, receipts;
+    Buf expired; /* expired_keys.c: the packed subjects of keys */
     Writes writes;
     bool may_grow, is_flush;
     RoundAdmission admission;
@@ -165,11 +166,18 @@ typedef struct Key {
     KeyMessage message;
     uint64_t seq; /* It is 0 without a message, and for a write of the round. */
     bool exists;
+    bool has_expired; /* Its value is still stored. */
 } Key;
+
+static inline uint64_t key_revision(const Key *key) {
+    return key->message.revision ? key->message.revision : key->seq;
+}
 
 /* The result is in Unit.subject. */
 Slice unit_subject_of(Unit *unit, Slice key);
 Key unit_read(Unit *unit, Slice subject);
+/* This also reads the message of a marker, which may have a revision. */
+Key unit_read_with_marker(Unit *unit, Slice subject);
 void unit_write(Unit *unit, Slice subject, const KeyMessage *message);
 
 /* False means that the unit has failed, or needs a round for that. */
@@ -287,6 +295,13 @@ void round_run(void *cookie);
 void round_refuse_flush(Round *round, ObjectResult result);
 /* This begins a unit of no call. unit_end ends it. */
 void round_begin_own_unit(Round *round);
+
+/* ---- expired_keys.c ---- */
+
+/* The unit has found that key expired. A read then needs a round. */
+void expired_keys_note(Unit *unit, Slice subject);
+/* The round's units have run. */
+void expired_keys_delete(Round *round);
 
 /* ---- refresh.c: keys that are read stay ---- */
 

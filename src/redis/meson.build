@@ -4,6 +4,7 @@ jetstream_sources += files(
   'blocking.c',
   'channel.c',
   'database.c',
+  'expired_keys.c',
   'key_message.c',
   'prefetch.c',
   'publish.c',

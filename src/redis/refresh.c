@@ -55,8 +55,7 @@ static void write_again(Unit *unit, uint64_t seq) {
     if (key.seq != seq || !key.exists)
         return;
     key.message.value.expires_ms = value_ends_ms(&key.message.value);
-    if (!key.message.revision)
-        key.message.revision = seq;
+    key.message.revision = key_revision(&key);
     unit_write(unit, noted.subject, &key.message);
 }
 

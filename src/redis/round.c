@@ -76,6 +76,7 @@ static void end(Round *round, RoundAdmission next) {
     vec_clear(&round->calls);
     buf_reset(&round->answers);
     buf_reset(&round->receipts);
+    buf_done(&round->expired);
     writes_clear(&round->writes);
     round->phase = ROUND_NONE;
     round->admission = next;

@@ -137,6 +137,8 @@ void round_run(void *cookie) {
             break;
         }
     }
+    if (!round->is_flush && round->expired.len)
+        expired_keys_delete(round);
     if (!round->is_flush && unit->database->refreshes.len)
         refresh_write(round);
     if (!round->is_flush && !round->is_stopped && sweep_has_work(&unit->database->sweep))

@@ -182,25 +182,19 @@ static bool fetch(Unit *unit, uint64_t seq) {
     return status == OK;
 }
 
-/* A round that began before the key expired may still give it another expiry. */
-static bool may_be_renewed(const Round *round, Slice subject) {
-    return round->phase == ROUND_RUNNING ||
-           (round->phase == ROUND_IN_FLIGHT && writes_find(&round->writes, subject));
-}
-
-static Key key_of(Unit *unit, const StoredMsg *msg, uint64_t version) {
+static Key key_of(Unit *unit, Slice subject, const StoredMsg *msg, uint64_t version) {
     Key key = {.message = key_message_read(unit_stream(unit), msg), .seq = msg->seq};
     const int64_t ends_ms = value_ends_ms(&key.message.value);
-    const bool has_expired = ends_ms && ends_ms <= unit_now_ms(unit);
 
-    if (has_expired && !unit->round && may_be_renewed(&unit->database->round, msg->subject))
-        unit->state = UNIT_POSTPONED;
+    key.has_expired = !key.message.is_marker && ends_ms && ends_ms <= unit_now_ms(unit);
+    if (key.has_expired)
+        expired_keys_note(unit, subject);
     key.message.value.version = version;
-    key.exists = !key.message.is_marker && !has_expired;
+    key.exists = !key.message.is_marker && !key.has_expired;
     return key;
 }
 
-typedef enum Need { NEED_COUNT, NEED_EXISTENCE, NEED_PAYLOAD, NEED_MESSAGE } Need;
+typedef enum Need { NEED_COUNT, NEED_EXISTENCE, NEED_PAYLOAD, NEED_MESSAGE, NEED_MARKER } Need;
 
 static Presence presence_of(const Unit *unit, const MsgSlot *slot) {
     const int64_t age_ns = unit_stream(unit)->config->max_age_ns;
@@ -216,7 +210,7 @@ Presence unit_presence_of(const Unit *unit, uint64_t seq) {
     return slot ? presence_of(unit, slot) : PRESENCE_UNKNOWN;
 }
 
-/* Without NEED_MESSAGE, the result may have only seq and exists. seq is the subject's last one, or
+/* Below NEED_MESSAGE, the result may have only seq and exists. seq is the subject's last one, or
  * 0 if that is unknown. */
 static Key read_key(Unit *unit, Slice subject, uint64_t seq, Need need) {
     LastMessage last = {.stream = unit_stream(unit), .subject = subject, .seq = seq};
@@ -231,7 +225,7 @@ static Key read_key(Unit *unit, Slice subject, uint64_t seq, Need need) {
         (need == NEED_PAYLOAD || (need == NEED_COUNT && written->draft->kind == DRAFT_ONLY)))
         return (Key){.message.value.bytes = written->draft->payload, .exists = true};
     if (written)
-        return key_of(unit,
+        return key_of(unit, subject,
                       &(StoredMsg){.time_ns = unit->round->time_ns,
                                    .headers = written->draft->headers,
                                    .payload = written->draft->payload},
@@ -239,7 +233,7 @@ static Key read_key(Unit *unit, Slice subject, uint64_t seq, Need need) {
     if (!unit_look_up(unit, find_last, &last) || !last.seq)
         return (Key){0};
     const Presence presence = presence_of(unit, &last.slot);
-    if (presence == PRESENCE_DELETED)
+    if (presence == PRESENCE_DELETED && need != NEED_MARKER)
         return (Key){.seq = last.seq};
     if (need == NEED_COUNT || (need == NEED_EXISTENCE && presence == PRESENCE_CERTAIN))
         return (Key){.seq = last.seq, .exists = true};
@@ -247,11 +241,15 @@ static Key read_key(Unit *unit, Slice subject, uint64_t seq, Need need) {
     if (!fetch(unit, last.seq))
         return (Key){0};
     return need == NEED_PAYLOAD ? (Key){.message.value.bytes = unit->read.payload, .exists = true}
-                                : key_of(unit, &unit->read, last.seq);
+                                : key_of(unit, subject, &unit->read, last.seq);
 }
 
 Key unit_read(Unit *unit, Slice subject) {
     return read_key(unit, subject, 0, NEED_MESSAGE);
+}
+
+Key unit_read_with_marker(Unit *unit, Slice subject) {
+    return read_key(unit, subject, 0, NEED_MARKER);
 }
 
 bool unit_has_subject(Unit *unit, Slice subject, uint64_t seq) {

@@ -19,9 +19,8 @@ static bool look_at(Unit *unit, Slice name, Watched *out_watched) {
 
     if (unit->round && writes_find(&unit->round->writes, subject))
         return false;
-    const Key key = unit_read(unit, subject);
-    *out_watched = (Watched){stream ? stream->created_ns : 0, key.exists,
-                             key.message.revision ? key.message.revision : key.seq};
+    const Key key = unit_read_with_marker(unit, subject);
+    *out_watched = (Watched){stream ? stream->created_ns : 0, key.exists, key_revision(&key)};
     return true;
 }
 

@@ -26,6 +26,15 @@ def now_ms():
     return time.time_ns() // 10**6
 
 
+def leader_ms(client):
+    seconds, microseconds = client.pipeline([("MULTI",), ("TIME",), ("GET", "x"), ("EXEC",)])[-1][0]
+    return int(seconds) * 1000 + int(microseconds) // 1000
+
+
+def is_message_or_none(answer):
+    return "message" in answer or answer["error"]["code"] == 404
+
+
 def fill(client, keys):
     for at in range(0, len(keys), 1000):
         client.ok("MSET", *(word for key in keys[at : at + 1000] for word in (key, "v")))
@@ -107,6 +116,39 @@ def a_key_expires_at_its_millisecond_and_its_message_goes(context):
                 lambda answer: not answer.get("message", {}).get("data"),
             )
         assert client.pipeline([("DBSIZE",), ("INCR", "brief"), ("TTL", "brief")]) == [1, 1, -1]
+
+
+@test()
+def a_key_that_was_found_expired_is_gone_for_everybody(context):
+    """The stream alone would remove each message a second after its write."""
+    absent = {
+        ("GET", "k"): None,
+        ("EXISTS", "k"): 0,
+        ("KEYS", "*"): [],
+        ("SCAN", 0): [b"0", []],
+        ("PERSIST", "k"): 0,
+        ("EVAL_RO", "return redis.call('strlen', 'k')", 0): 0,
+    }
+    with context.start() as servers, servers.client() as client, servers.wire() as wire:
+        for command, reply in absent.items():
+            client.ok("SET", "k", "v", "PX", 20)
+            end_ms = leader_ms(client) + 20
+            until(lambda end_ms=end_ms: leader_ms(client) > end_ms, "the expiry")
+            assert client.call(*command) == reply
+            assert client.call("DBSIZE") == 0, command
+            last = {"last_by_subj": "$KV.redis0.k"}
+            answer = ask(wire, "STREAM.MSG.GET.KV_redis0", last, is_message_or_none)
+            assert not answer.get("message", {}).get("data"), command
+
+
+@test(servers=(1,))
+def the_delete_of_an_expired_key_is_no_change_for_WATCH(context):
+    with context.start() as servers, servers.client() as client:
+        client.ok("SET", "k", "v", "PX", 20)
+        end_ms = leader_ms(client) + 20
+        until(lambda: leader_ms(client) > end_ms, "the expiry")
+        client.ok("WATCH", "k")
+        assert client.pipeline([("GET", "k"), ("MULTI",), ("INCR", "k"), ("EXEC",)])[-1] == [1]
 
 
 @test(servers=(1,))

@@ -179,7 +179,8 @@ static void note_sum(KeyUse *use, unsigned sum) {
         note_place(use, sum / step, 0);
 }
 
-/* The clock of the next leader may be behind, so a value that has just expired may return. */
+/* The clock of the next leader may be behind, so a value that has just expired may return if the
+ * log has refused its delete. */
 static bool may_meet_expiry(const KeyUse *use) {
     for (const KeyUse *set = uses; use->key == KEY_EXPIRING && set < uses + use_count; set++)
         if (set != use && set->expiry && set->expiry->begin != NEVER_ANSWERED &&
