@@ -3,9 +3,10 @@
  *
  *   packed, of each key:  key (len, bytes) | creation of the bucket | 1 if it exists | revision
  *
- * The revision of an absent key is the sequence of its marker or of its expired value, or 0. */
+ * For an absent key the revision is the bucket's last sequence, as its marker may go. */
 #include "redis/database_private.h"
 #include "stream/index/packed.h"
+#include "stream/write/stream_purge.h"
 
 typedef struct Watched {
     int64_t created_ns;
@@ -32,6 +33,8 @@ void command_watch(Unit *unit, RedisArgs args) {
             unit->state = UNIT_POSTPONED;
             return;
         }
+        if (!seen.exists && unit_stream(unit))
+            seen.revision = unit_stream(unit)->state.last_seq;
         packed_write_slice(&unit->watched, args.at[i]);
         packed_write_i64(&unit->watched, seen.created_ns);
         packed_write_u64(&unit->watched, seen.exists);
@@ -40,12 +43,15 @@ void command_watch(Unit *unit, RedisArgs args) {
     resp_write_ok(unit->out);
 }
 
-/* A key that was absent has not changed when only its marker or its expired value has gone. */
-static bool is_same(const Watched *then, const Watched *now) {
-    if (then->exists != now->exists)
+/* A purge leaves no trace of a key. So one that follows any write since the WATCH counts as a
+ * change of an absent key, and so does the end of the bucket. */
+static bool is_same(const Stream *stream, const Watched *then, const Watched *now) {
+    if (then->exists != now->exists || (then->created_ns && then->created_ns != now->created_ns))
         return false;
-    return (!now->exists && !now->revision) ||
-           (now->revision == then->revision && now->created_ns == then->created_ns);
+    if (now->exists)
+        return now->revision == then->revision;
+    return now->revision <= then->revision &&
+           (!stream || stream_wide_purge_seq(stream) <= then->revision);
 }
 
 bool watched_keys_have_changed(Unit *unit, Slice watched) {
@@ -56,7 +62,7 @@ bool watched_keys_have_changed(Unit *unit, Slice watched) {
         if (!packed_read_slice(&watched, &name) || !packed_read_i64(&watched, &then.created_ns) ||
             !packed_read_u64(&watched, &then.exists) ||
             !packed_read_u64(&watched, &then.revision) || !look_at(unit, name, &now) ||
-            !is_same(&then, &now))
+            !is_same(unit_stream(unit), &then, &now))
             return true;
     return false;
 }

@@ -196,7 +196,7 @@ def compare_seed(servers, at, valkey, seed, make_commands, batches):
             for _ in range(batches):
                 batch = commands.batch()
                 rng.choice(pairs).compare(batch)
-                # FLUSHDB leaves no markers, so a WATCH misses a key that was created and flushed since.
+                # FLUSHDB leaves no markers, so a WATCH cannot tell which keys were created before it.
                 if batch[0] != ["MULTI"] and "FLUSHDB" in map(name_of, batch):
                     for pair in pairs:
                         pair.compare([["UNWATCH"]])

@@ -244,3 +244,27 @@ def run_opens_and_prints_the_first_free_Redis_ports(context):
     printed, told = try_run(context, TRY_RUN, "" if context.servers == 1 else "--cluster")
     urls = [f"redis://127.0.0.1:{port}" for port in range(6380, 6380 + context.servers)]
     assert printed.split() == ["Redis:", *urls, ":1", "+OK"], told
+
+
+@test()
+def WATCH_sees_a_key_that_was_created_and_flushed(context):
+    cases = [
+        [("SET", "k", 1), ("FLUSHDB",)],  # The bucket is missing at the first WATCH.
+        [("SET", "k", 1), ("FLUSHDB",), ("SET", "other", 1)],
+        [("FLUSHDB",)],
+        [("SET", "k", 1), ("DEL", "k"), ("FLUSHALL",)],
+        [("INCR", "other"), ("INCR", "other")],
+    ]
+
+    def outcomes(watcher, other):
+        for commands in cases:
+            watcher.ok("WATCH", "k")
+            for command in commands:
+                other.call(*command)
+            yield watcher.pipeline([("MULTI",), ("GET", "k"), ("EXEC",)])[-1]
+
+    with Valkey() as valkey, valkey.resp() as watcher, valkey.resp() as other:
+        wanted = list(outcomes(watcher, other))
+    assert wanted == [None, None, [None], None, [None]]
+    with context.start() as servers, servers.client() as watcher, servers.client(-1) as other:
+        assert list(outcomes(watcher, other)) == wanted

@@ -181,6 +181,8 @@ struct StreamParts {
     struct PurgeWalk *paused_walk;     /* of a purge or rollup, between two steps */
     uint64_t purge_quiet_ns;           /* mono: until then, see log_purge */
     uint64_t purge_author_hash;
+    /* It was the last sequence at the last purge of many subjects. No checkpoint has it. */
+    uint64_t wide_purge_seq;
     struct SplitPurge *split_purges; /* that this leader is proposing; a chain */
     struct PurgeMemo *purge_memo;    /* NULL: none */
 

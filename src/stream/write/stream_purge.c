@@ -1,4 +1,6 @@
 /* Delete and purge: proposed by the API, decided when applied. */
+#include "stream/write/stream_purge.h"
+
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "io/clock.h"
@@ -215,6 +217,8 @@ bool stream_apply_purge(Stream *stream, const Record *record, ApiCall *call, boo
     parts->purge_call = NULL;
     if (result.purged)
         write_receipts_apply(stream, record->headers, record->time_ns);
+    if (result.purged && !(record->subject.len && subject_is_literal(record->subject)))
+        parts->wide_purge_seq = stream->state.last_seq;
     if (!result.has_dropped_all) {
         consumer_set_on_purged(stream->consumers, record->subject, result.first_kept);
         if (stream->serving != stream->consumers)
@@ -224,6 +228,10 @@ bool stream_apply_purge(Stream *stream, const Record *record, ApiCall *call, boo
     if (!is_live)
         journal_relieve_start(stream->js->journal);
     return true;
+}
+
+uint64_t stream_wide_purge_seq(const Stream *stream) {
+    return stream->parts->wide_purge_seq;
 }
 
 bool stream_keep_purge_call(Stream *stream, const Record *record, ApiCall *call) {
