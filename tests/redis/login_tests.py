@@ -200,3 +200,36 @@ def with_TLS_a_certificate_may_be_the_login(context):
             with stranger(servers, tls=tls) as client:
                 value = b"v" * 700_000
                 assert client.pipeline([("SET", "k", value), ("GET", "k")] * 3) == ["OK", value] * 3
+
+
+@test(servers=(1,))
+def INFO_tells_nothing_of_other_accounts(context):
+    names = "connected_clients", "blocked_clients", "total_connections_received", "db0"
+
+    def figures(client):
+        text = client.call("INFO").decode()
+        fields = dict(line.split(":", 1) for line in text.splitlines() if ":" in line)
+        return [fields.get(name) for name in names], int(fields["total_commands_processed"])
+
+    with (
+        context.start(conf=TENANTS) as servers,
+        servers.client() as one,
+        servers.client() as blocked,
+        servers.client(user="bob", password="b:c") as bob,
+    ):
+        seen, commands = figures(bob)
+        assert seen == ["1", "0", "1", None]
+        one.ok("SET", "k", "v")
+        blocked.send("BLPOP", "queue", 0)
+        wanted = ["2", "1", "2", "keys=1,expires=0,avg_ttl=0"]
+        until(lambda: figures(one)[0] == wanted, "the blocked client")
+        assert figures(bob) == (seen, commands + 1)
+
+        one.ok("AUTH", "bob", "b:c")
+        assert figures(bob)[0] == ["2", "0", "2", None]
+        assert one.call("RESET") == "RESET"
+        assert figures(bob)[0] == ["1", "0", "2", None]
+        one.ok("AUTH", "bob", "b:c")
+        one.send("INFO")
+        one.close()
+        until(lambda: figures(bob)[0][0] == "1", "the close")

@@ -44,7 +44,7 @@ void redis_unblock(RedisConnection *connection, bool is_answered) {
         blocking_send_leave(&access, blocked->request.waiter);
     timer_cancel(home, &blocked->timer);
     blocking_give_memory(blocked->bytes);
-    (void)atomic_count_sub(&connection->port->blocked, 1);
+    connection->counts->blocked--;
     buf_done(&blocked->keys);
     mem_free(blocked);
 }
@@ -156,7 +156,7 @@ static bool begin(RedisConnection *connection) {
                               .bytes = bytes};
     timer_init(&blocked->timer, on_timer);
     pipeline->call.waiter = blocked->request.waiter;
-    (void)atomic_count_add(&connection->port->blocked, 1);
+    connection->counts->blocked++;
     return true;
 }
 

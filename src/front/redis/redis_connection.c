@@ -30,8 +30,24 @@ static RedisConnection *attach(Client *client) {
     connection->worker = &connection->port->workers[connection->conn->home->index];
     list_push_back(&connection->worker->connections, &connection->link);
     (void)atomic_count_add(&connection->port->connections, 1);
-    (void)atomic_count_add(&connection->port->total_connections, 1);
     return connection;
+}
+
+void redis_count_for(RedisConnection *connection, const Account *account) {
+    Map64 *all = &connection->worker->counts;
+    RedisCounts *counts = account ? map64_get(all, redis_counts_key(account)) : NULL;
+
+    if (account && !counts) {
+        counts = mem_zalloc(sizeof *counts);
+        map64_put(all, redis_counts_key(account), counts);
+    }
+    if (connection->counts)
+        connection->counts->connected--;
+    if (counts) {
+        counts->connected++;
+        counts->total_connections += counts != connection->counts;
+    }
+    connection->counts = counts;
 }
 
 /* ---- memory ---- */
@@ -168,8 +184,9 @@ static bool act(RedisConnection *connection, const RespRequest *request) {
         redis_count_kept(connection);
     }
     client_count_in(connection->client, request->size);
-    atomic_count_set(&connection->worker->commands,
-                     atomic_count_get(&connection->worker->commands) + 1);
+    connection->worker->stats.commands++;
+    if (connection->counts)
+        connection->counts->commands++;
     return true;
 }
 
@@ -281,6 +298,7 @@ static void release(RedisConnection *connection) {
         connection->task->cancel(connection->task);
     connection->task = NULL;
     redis_pipeline_done(connection);
+    redis_count_for(connection, NULL);
     connection->unfinished_bytes = 0;
     redis_multi_clear(connection);
 }

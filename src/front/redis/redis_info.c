@@ -1,5 +1,5 @@
 /* INFO and CONFIG GET. Memory and eviction are those of the selected database. What its leader has
- * not told in time is left out. */
+ * not told in time is left out. Clients and commands are those of the login's account. */
 #include <limits.h>
 
 #include "base/ascii.h"
@@ -31,8 +31,8 @@ static void write_server(const RedisConnection *connection, const RedisSizes *si
 
 static void write_clients(const RedisConnection *connection, const RedisSizes *sizes, Buf *out) {
     buf_printf(out, "connected_clients:%llu\r\nblocked_clients:%llu\r\n",
-               (unsigned long long)atomic_count_get(&connection->port->connections),
-               (unsigned long long)atomic_count_get(&connection->port->blocked));
+               (unsigned long long)sizes->counts.connected,
+               (unsigned long long)sizes->counts.blocked);
 }
 
 static void write_bytes(Buf *out, const char *field, uint64_t bytes) {
@@ -60,13 +60,9 @@ static void write_persistence(const RedisConnection *connection, const RedisSize
 }
 
 static void write_stats(const RedisConnection *connection, const RedisSizes *sizes, Buf *out) {
-    const RedisPort *port = connection->port;
-    unsigned long long commands = 0;
-
-    for (unsigned i = 0; i < port->home->count; i++)
-        commands += atomic_count_get(&port->workers[i].commands);
     buf_printf(out, "total_connections_received:%llu\r\ntotal_commands_processed:%llu\r\n",
-               (unsigned long long)atomic_count_get(&port->total_connections), commands);
+               (unsigned long long)sizes->counts.total_connections,
+               (unsigned long long)sizes->counts.commands);
 }
 
 static void write_replication(const RedisConnection *connection, const RedisSizes *sizes,
@@ -89,13 +85,13 @@ static void write_keyspace(const RedisConnection *connection, const RedisSizes *
 static const struct {
     const char *name;
     SectionWriter *write;
-    RedisSurveyScope needs;
+    unsigned needs;
 } SECTIONS[] = {
     {"Server", write_server},
-    {"Clients", write_clients},
+    {"Clients", write_clients, SURVEY_COUNTS},
     {"Memory", write_memory, SURVEY_SELECTED},
     {"Persistence", write_persistence},
-    {"Stats", write_stats},
+    {"Stats", write_stats, SURVEY_COUNTS},
     {"Replication", write_replication},
     {"Cluster", write_cluster},
     {"Keyspace", write_keyspace, SURVEY_ALL},
@@ -126,8 +122,7 @@ static bool asks_for(RedisArgs args, const char *section) {
 
 void redis_run_info(RedisConnection *connection, RedisArgs args, RespOut out) {
     enum { NAMES_MAX = 64 };
-    RedisSurveyScope scope = SURVEY_NONE;
-    unsigned choice = 0;
+    unsigned scope = 0, choice = 0;
 
     if (args.len > 1 + NAMES_MAX) {
         redis_write_arity_error(out, LIT("info"));
@@ -137,7 +132,7 @@ void redis_run_info(RedisConnection *connection, RedisArgs args, RespOut out) {
         if (!asks_for(args, SECTIONS[i].name))
             continue;
         choice |= 1u << i;
-        scope = SECTIONS[i].needs > scope ? SECTIONS[i].needs : scope;
+        scope |= SECTIONS[i].needs;
     }
     redis_survey(connection, scope, write_info, choice, out);
 }
@@ -220,6 +215,5 @@ void redis_run_config(RedisConnection *connection, RedisArgs args, RespOut out) 
         return;
     for (size_t i = 2; i < args.len; i++)
         choice |= match_parameters(args.at[i]);
-    redis_survey(connection, choice & OF_DATABASE ? SURVEY_SELECTED : SURVEY_NONE, write_config,
-                 choice, out);
+    redis_survey(connection, choice & OF_DATABASE ? SURVEY_SELECTED : 0, write_config, choice, out);
 }

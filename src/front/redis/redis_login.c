@@ -38,6 +38,7 @@ void redis_on_login(RedisConnection *connection) {
 
     connection->login.kind = REDIS_LOGIN_NONE;
     connection->knows_database = false;
+    redis_count_for(connection, client_account(connection->client));
     /* The keys that it watches may be those of another account. */
     multi->has_failed_watch |= multi->bucket.len && connection->pipeline.access.account !=
                                                         client_account(connection->client);
@@ -158,6 +159,7 @@ void redis_run_reset(RedisConnection *connection, RedisArgs args, RespOut out) {
     if (client_user(connection->client)) {
         redis_show_names(connection);
         client_log_out(connection->client);
+        redis_count_for(connection, NULL);
         connection->login.has_tried_unasked = false;
     }
     resp_write_simple(out, LIT("RESET"));

@@ -38,6 +38,7 @@ void redis_port_free(RedisPort *port) {
     for (unsigned i = 0; port && i < port->home->count; i++) {
         settings_done(&port->workers[i].settings);
         resp_request_done(&port->workers[i].request);
+        map64_done_with_values(&port->workers[i].counts);
         buf_done(&port->workers[i].reply);
         buf_done(&port->workers[i].message_head);
         redis_free_closed_calls(&port->workers[i]);
@@ -76,7 +77,7 @@ void redis_port_add_stats(const RedisPort *port, const Worker *here, RedisStats 
     const RedisStats *own = &port->workers[here->index].stats;
 
     sum->connections = atomic_count_get(&port->connections);
-    sum->commands += atomic_count_get(&port->workers[here->index].commands);
+    sum->commands += own->commands;
     sum->lost_calls += own->lost_calls;
     sum->unknown_commands += own->unknown_commands;
     for (size_t id = 0; id < REDIS_COMMAND_COUNT; id++)

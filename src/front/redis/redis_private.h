@@ -1,6 +1,7 @@
 /* A Redis connection from the inside. All of this runs on the connection's worker. */
 #pragma once
 
+#include "base/map.h"
 #include "bus/author.h"
 #include "front/redis/redis_port.h"
 #include "io/atomic_count.h"
@@ -12,25 +13,30 @@
 /* A connection may have so much in a call, and as much in a MULTI, without asking for memory. */
 enum { REDIS_SMALL_BYTES = 16 * 1024 };
 
+/* INFO tells these of the asker's account. Each worker counts its own connections. */
+typedef struct RedisCounts {
+    uint64_t connected, blocked, total_connections, commands;
+} RedisCounts;
+
 typedef struct RedisWorker {
     Worker *home;
     RedisPort *port;
     RedisSettings settings;
-    List connections;     /* They have sent something. */
-    RedisStats stats;     /* Its first two stay 0. */
-    AtomicCount commands; /* INFO reads it on any worker. */
-    RespRequest request;  /* It is the one that is being acted on. */
-    Buf reply;            /* See redis_out. */
-    Buf message_head;     /* A delivery may come while reply is in use. */
-    Port marker_port;     /* It has the markers of redis/channel.h. */
-    List closed_calls;    /* See redis_publish_after_close. */
+    List connections;    /* They have sent something. */
+    RedisStats stats;    /* Its first member stays 0. */
+    Map64 counts;        /* It has the RedisCounts of each account, by redis_counts_key. */
+    RespRequest request; /* It is the one that is being acted on. */
+    Buf reply;           /* See redis_out. */
+    Buf message_head;    /* A delivery may come while reply is in use. */
+    Port marker_port;    /* It has the markers of redis/channel.h. */
+    List closed_calls;   /* See redis_publish_after_close. */
 } RedisWorker;
 
 struct RedisPort {
     Worker *home;
     RedisFacts facts;
     uint64_t start_ns;
-    AtomicCount connections, total_connections, blocked;
+    AtomicCount connections;
     Port script_news;      /* It lives on the first worker. */
     RedisWorker workers[]; /* by index */
 };
@@ -92,6 +98,7 @@ typedef struct RedisConnection {
     Conn *conn;
     RedisWorker *worker;
     Link link;
+    RedisCounts *counts; /* It is NULL without a login. */
     RespParser parser;
     bool is_resp3;
     const RedisCommand *last_command;
@@ -145,8 +152,14 @@ static inline RedisDatabases redis_configured(const RedisConnection *connection)
     return connection->port->facts.databases;
 }
 
+static inline uint64_t redis_counts_key(const Account *account) {
+    return account_index(account) + 1;
+}
+
 /* ---- redis_connection.c ---- */
 
+/* From now on the connection counts for that account, or with NULL for none. */
+void redis_count_for(RedisConnection *connection, const Account *account);
 /* The connection reads nothing until the task ends. Its call is empty. */
 void redis_task_begin(RedisConnection *connection, RedisTask *task);
 /* out has the command's reply. */

@@ -3,6 +3,7 @@
 #include "base/nuid.h"
 #include "bus/request.h"
 #include "io/clock.h"
+#include "io/round.h"
 #include "proto/bucket.h"
 #include "stream/client/requests.h"
 #include "stream/config/settings.h"
@@ -12,8 +13,15 @@
 
 typedef struct Survey {
     RedisTask task;
-    RedisConnection *connection;
+    RedisConnection *connection; /* It is NULL if that has closed while the visits go on. */
     Inbox inbox;
+    /* The workers read and write these during their visits. */
+    Round visits;
+    const RedisPort *port;
+    uint64_t counts_key;
+    RedisCounts counts;
+
+    bool is_visiting;
     RedisSurveyEnd *end;
     unsigned choice;
     size_t count, unanswered;
@@ -22,22 +30,72 @@ typedef struct Survey {
 } Survey;
 
 static void survey_free(Survey *survey) {
-    inbox_close(&survey->inbox);
     mem_free(survey->sizes);
     mem_free(survey);
 }
 
 static void cancel(RedisTask *task) {
-    survey_free(CONTAINER_OF(task, Survey, task));
+    Survey *survey = CONTAINER_OF(task, Survey, task);
+
+    inbox_close(&survey->inbox);
+    survey->connection = NULL;
+    if (!survey->is_visiting)
+        survey_free(survey);
 }
 
 static void finish(Survey *survey, RespOut out) {
     const size_t selected = survey->connection->database;
     const RedisSizes sizes = {survey->sizes, survey->count,
-                              selected < survey->count ? survey->sizes[selected] : (RedisSize){0}};
+                              selected < survey->count ? survey->sizes[selected] : (RedisSize){0},
+                              survey->counts};
 
     survey->end(survey->connection, &sizes, survey->choice, out);
+    inbox_close(&survey->inbox);
     survey_free(survey);
+}
+
+static void count_answer(Survey *survey) {
+    RedisConnection *connection = survey->connection;
+
+    if (--survey->unanswered)
+        return;
+    finish(survey, redis_out(connection));
+    redis_task_end(connection, redis_out(connection));
+}
+
+static void visit(Round *round, Worker *here) {
+    Survey *survey = CONTAINER_OF(round, Survey, visits);
+    const RedisCounts *own =
+        here->index < here->count
+            ? map64_get(&survey->port->workers[here->index].counts, survey->counts_key)
+            : NULL;
+
+    if (!own)
+        return;
+    survey->counts.connected += own->connected;
+    survey->counts.blocked += own->blocked;
+    survey->counts.total_connections += own->total_connections;
+    survey->counts.commands += own->commands;
+}
+
+static void end_visits(Round *round) {
+    Survey *survey = CONTAINER_OF(round, Survey, visits);
+
+    survey->is_visiting = false;
+    if (survey->connection)
+        count_answer(survey);
+    else
+        survey_free(survey);
+}
+
+static void begin_visits(Survey *survey) {
+    const RedisConnection *connection = survey->connection;
+
+    survey->port = connection->port;
+    survey->counts_key = redis_counts_key(client_account(connection->client));
+    survey->is_visiting = true;
+    survey->unanswered++;
+    round_begin_visits(&survey->visits, connection->conn->home, visit, end_visits);
 }
 
 /* It is 0 if the member is missing or negative. */
@@ -71,10 +129,7 @@ static void on_answer(BusRequest *request) {
     if (request->state == REQUEST_ANSWERED)
         survey->sizes[request - survey->requests] =
             read_size(request->answer, connection->conn->home->turn);
-    if (--survey->unanswered)
-        return;
-    finish(survey, redis_out(connection));
-    redis_task_end(connection, redis_out(connection));
+    count_answer(survey);
 }
 
 static void ask(Survey *survey, size_t database) {
@@ -104,8 +159,8 @@ static void ask(Survey *survey, size_t database) {
                &(Message){.subject = subject}, ANSWER_WAIT_NS);
 }
 
-void redis_survey(RedisConnection *connection, RedisSurveyScope scope, RedisSurveyEnd *end,
-                  unsigned choice, RespOut out) {
+void redis_survey(RedisConnection *connection, unsigned scope, RedisSurveyEnd *end, unsigned choice,
+                  RespOut out) {
     const size_t count = redis_database_count(connection->client, redis_configured(connection));
     Survey *survey = mem_zalloc(sizeof *survey + count * sizeof survey->requests[0]);
 
@@ -116,8 +171,10 @@ void redis_survey(RedisConnection *connection, RedisSurveyScope scope, RedisSurv
     survey->count = count;
     survey->sizes = mem_zalloc((count + 1) * sizeof *survey->sizes);
     for (size_t i = 0; i < count; i++)
-        if (scope == SURVEY_ALL || (scope == SURVEY_SELECTED && i == connection->database))
+        if ((scope & SURVEY_ALL) || ((scope & SURVEY_SELECTED) && i == connection->database))
             ask(survey, i);
+    if (scope & SURVEY_COUNTS)
+        begin_visits(survey);
     if (survey->unanswered)
         redis_task_begin(connection, &survey->task);
     else

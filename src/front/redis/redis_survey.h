@@ -1,5 +1,6 @@
 /* A survey asks the leaders of a login's databases how large these are, and whether they evict. It
- * is the task of its connection meanwhile. */
+ * asks the workers for the counts of the login's account. It is the task of its connection
+ * meanwhile. */
 #pragma once
 
 #include "front/redis/redis_private.h"
@@ -16,14 +17,15 @@ typedef struct RedisSizes {
     const RedisSize *at; /* by database */
     size_t len;
     RedisSize selected;
+    RedisCounts counts;
 } RedisSizes;
 
 /* It writes the reply. choice is what the command has asked for. */
 typedef void RedisSurveyEnd(const RedisConnection *connection, const RedisSizes *sizes,
                             unsigned choice, RespOut out);
 
-typedef enum RedisSurveyScope { SURVEY_NONE, SURVEY_SELECTED, SURVEY_ALL } RedisSurveyScope;
+enum { SURVEY_SELECTED = 1, SURVEY_ALL = 2, SURVEY_COUNTS = 4 };
 
-/* end runs at once with out if no leader has to be asked. */
-void redis_survey(RedisConnection *connection, RedisSurveyScope scope, RedisSurveyEnd *end,
-                  unsigned choice, RespOut out);
+/* scope has those flags. end runs at once with out if nobody has to be asked. */
+void redis_survey(RedisConnection *connection, unsigned scope, RedisSurveyEnd *end, unsigned choice,
+                  RespOut out);
