@@ -137,6 +137,8 @@ DirectiveHandler read_websocket, read_mqtt, read_redis, read_leafnodes, read_clu
 
 /* This fills in the defaults of the redis block, once the host of clients is known. */
 void options_finish_redis(Options *options);
+/* The users are complete. */
+void options_note_redis_logins(Options *options);
 
 /* After command_line_apply: what that says of the cluster. ERR_SYNTAX: text in errors. */
 MUST_CHECK Status options_apply_cluster_flags(OptionsReader *reader);

@@ -316,6 +316,7 @@ static void resolve(Options *options) {
     }
     want_certificates(options);
     options_note_s3_logins(options);
+    options_note_redis_logins(options);
     options_resolve_callout(options);
     options_note_odd_operator(options);
     options_note_odd_ocsp(options);

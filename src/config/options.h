@@ -143,6 +143,7 @@ typedef struct RedisOptions {
     TextList databases; /* These are buckets. */
     Slice name;         /* Sentinel's clients ask for this service. */
     bool refuses_scripts;
+    bool is_open; /* It serves clients without a login, which the redis block has not asked for. */
 } RedisOptions;
 
 /* When store_dir holds the store of nats-server and none of ours. */

@@ -194,6 +194,7 @@ bool options_keep_jetstream(const Options *old, const Options *now) {
                    a->max_cluster_level == b->max_cluster_level && a->max_memory == b->max_memory &&
                    a->max_file == b->max_file && is_limits_same(&a->limits, &b->limits) &&
                    is_same_list(&old->tags, &now->tags) && old->s3.is_open == now->s3.is_open &&
+                   old->redis.is_open == now->redis.is_open &&
                    old->s3.keys_digest == now->s3.keys_digest &&
                    slice_equal(old->s3.public_account, now->s3.public_account);
     for (size_t i = 0; is_same && i < now->accounts.len; i++)

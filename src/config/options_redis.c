@@ -108,6 +108,26 @@ void options_finish_redis(Options *options) {
         redis->login.timeout_s = LOGIN_TIMEOUT_S;
 }
 
+static bool is_open(const Options *options) {
+    const AuthorizationOptions *auth = &options->authorization;
+    const RedisOptions *redis = &options->redis;
+    const ListenerLogin *own = &redis->login;
+
+    if (redis->port == 0 || redis->tls.verify || operator_is_set(&options->operators) ||
+        own->user.len || own->token.len || own->no_auth_user.len)
+        return false;
+    for (size_t i = 0; i < auth->users.len; i++) {
+        const UserOptions *user = &auth->users.at[i];
+        if (options->no_auth_user.len && slice_equal(user->name, options->no_auth_user))
+            return !user->connections || (user->connections & AUTH_REDIS);
+    }
+    return auth->users.len == 0 && auth->token.len == 0;
+}
+
+void options_note_redis_logins(Options *options) {
+    options->redis.is_open = is_open(options);
+}
+
 Status options_check_redis(const Options *options, Buf *out_error) {
     const RedisOptions *redis = &options->redis;
     Advertised advertised;

@@ -59,6 +59,7 @@ void server_refresh_jetstream(Server *server, const Options *now) {
     js->is_deduplicated = fresh.is_deduplicated;
     js->has_strict_reservations = fresh.has_strict_reservations;
     js->s3_port = fresh.s3_port;
+    js->is_redis_port_open = fresh.is_redis_port_open;
     js->heal_after_ns = fresh.heal_after_ns;
     js->even_leaders_after_ns = fresh.even_leaders_after_ns;
     js->keys_without_quorum = fresh.keys_without_quorum;

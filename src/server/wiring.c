@@ -191,6 +191,7 @@ static void wire_keys(const Options *options, Arena *arena, JetStreamOptions *ou
     out->s3_port =
         (S3PortFacts){options->s3.port != 0, options->s3.is_open, options->s3.keys_digest,
                       arena_copy(arena, options->s3.public_account)};
+    out->is_redis_port_open = options->redis.is_open;
     out->keys_without_quorum = options->jetstream.keys_without_quorum;
     out->key_users = &CLIENTS_AS_KEY_USERS;
 }

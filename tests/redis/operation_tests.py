@@ -14,7 +14,7 @@ from lib.resp.deployments import ACCOUNTS
 from lib.resp.production import CACHE, production
 from lib.resp.samples import LARGE, TYPES, contents, fill
 from lib.resp.wire import Resp
-from lib.server import HANG_S
+from lib.server import HANG_S, until
 from lib.wire import Wire
 from run import test
 
@@ -198,3 +198,26 @@ def the_status_of_a_server_without_logins_has_its_Redis_port(context):
         assert "not supported" in client.call("PFADD", "k").text
         done = run_command(servers[0], "status")
         assert "Redis port of n1: 1 connection, 2 commands, 1 refused" in done.stdout, done
+
+
+@test()
+def the_key_command_tells_of_open_Redis_ports(context):
+    system = {"NATS_USER": "sys", "NATS_PASSWORD": "sys"}
+    conf = "accounts { $SYS { users: [{user: sys, password: sys}] } }\n"
+
+    def open_ports(*words):
+        done = run_command(servers[0], "key", *words, **system)
+        found = re.search("The Redis port is open on (.*?):", done.stderr)
+        assert "S3 port" not in done.stderr, done
+        return done.returncode == 0 and sorted(found[1].split(", ") if found else [])
+
+    with context.start(conf=conf) as servers:
+        names = ["this server"] if context.servers == 1 else ["n1", "n2", "n3"]
+        until(lambda: open_ports("list") == names, "the warning")
+        if context.servers == 1:
+            assert open_ports("create", "web", "--redis", "web") == names
+        for member in servers.cluster:
+            own = "redis {\n no_auth_user: app\n"
+            users = "authorization { users: [{user: app, password: p}] }\n"
+            member.reload(more=users + member.more.replace("redis {\n", own))
+        until(lambda: open_ports("list") == [], "the end of the warning")

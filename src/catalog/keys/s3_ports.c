@@ -8,7 +8,13 @@
 #include "catalog/keys/key_cache.h"
 
 enum { MESSAGE_BYTES = sizeof(uint64_t) + 1 };
-enum { FLAG_OPEN = 1, FLAG_NO_PORT = 2, FLAG_ENCRYPTED = 4, FLAG_KEYS_WITHOUT_QUORUM = 8 };
+enum {
+    FLAG_OPEN = 1,
+    FLAG_NO_PORT = 2,
+    FLAG_ENCRYPTED = 4,
+    FLAG_KEYS_WITHOUT_QUORUM = 8,
+    FLAG_REDIS_OPEN = 16
+};
 /* Servers are reloaded one after the other, so a short difference is not logged. */
 enum { DIFFERENT_MESSAGES_MIN = 5 };
 
@@ -17,7 +23,7 @@ enum { DIFFERENT_MESSAGES_MIN = 5 };
     "was removed from the other. Give them the same keys and reload them."
 
 typedef struct HeardPort {
-    S3PortFacts facts;
+    uint8_t flags;
     uint64_t heard_ns;
     uint64_t different_messages; /* in a row */
 } HeardPort;
@@ -75,12 +81,14 @@ void s3_ports_tick(Catalog *catalog) {
     char head[MESSAGE_BYTES];
     Buf body = {0};
 
-    if ((!port->exists && catalog->s3_ports.len == 0 && catalog_key_count(catalog) == 0) ||
+    if ((!port->exists && !js->options->is_redis_port_open && catalog->s3_ports.len == 0 &&
+         catalog_key_count(catalog) == 0) ||
         !jetstream_has_level(js, RECOVERY_LEVEL))
         return;
     bytes_put_u64(head, port->keys_digest);
     head[sizeof(uint64_t)] =
         (char)((port->is_open ? FLAG_OPEN : 0) | (port->exists ? 0 : FLAG_NO_PORT) |
+               (js->options->is_redis_port_open ? FLAG_REDIS_OPEN : 0) |
                (is_store_encrypted(js) ? FLAG_ENCRYPTED : 0) |
                (js->options->keys_without_quorum ? FLAG_KEYS_WITHOUT_QUORUM : 0));
     buf_append_bytes(&body, head, sizeof head);
@@ -100,46 +108,62 @@ void s3_ports_on_message(Catalog *catalog, Slice server, Slice body) {
                      flags & FLAG_ENCRYPTED ? ENCRYPTION_ON : ENCRYPTION_OFF);
     note_encrypted_members(catalog, slice_from_at(body, MESSAGE_BYTES));
     key_cache_note_server(js->keys, member->server->number, flags & FLAG_KEYS_WITHOUT_QUORUM);
-    if (flags & FLAG_NO_PORT)
-        return;
     HeardPort *port = map64_get(&catalog->s3_ports, member->server->number);
+    if (!port && (flags & FLAG_NO_PORT) && !(flags & FLAG_REDIS_OPEN))
+        return;
     if (!port) {
         port = mem_zalloc(sizeof *port);
         map64_put(&catalog->s3_ports, member->server->number, port);
     }
     port->heard_ns = js->home->now_ns;
-    port->facts = (S3PortFacts){
-        .exists = true, .is_open = flags & FLAG_OPEN, .keys_digest = bytes_get_u64(body.ptr)};
+    port->flags = flags;
     /* Each region may have keys of its own. */
-    if (!js->options->s3_port.exists || jetstream_is_far(js, member->server->number) ||
-        port->facts.keys_digest == js->options->s3_port.keys_digest)
+    if (!js->options->s3_port.exists || (flags & FLAG_NO_PORT) ||
+        jetstream_is_far(js, member->server->number) ||
+        bytes_get_u64(body.ptr) == js->options->s3_port.keys_digest)
         port->different_messages = 0;
     else if (++port->different_messages == DIFFERENT_MESSAGES_MIN)
         LOG_WARNING("Configured S3 keys differ:", KEYS_DIFFER, SLICE_ARG(js->options->server_name),
                     SLICE_ARG(server));
 }
 
-void s3_ports_write_warnings(const Catalog *catalog, Buf *out) {
-    const JetStream *js = catalog->js;
-    const Slice own = js->options->server_name;
+/* It is NULL if the member has not told of its ports of late. */
+static const HeardPort *find_port(const Catalog *catalog, const Member *member) {
+    const HeardPort *port = map64_get(&catalog->s3_ports, member->server->number);
+    return port && catalog->js->home->now_ns < port->heard_ns + SERVER_SILENCE_NS ? port : NULL;
+}
+
+static void write_open(const Catalog *catalog, const char *protocol, bool is_own_open, uint8_t flag,
+                       Buf *out) {
     const Member *member;
     Buf open = {0};
 
-    if (js->options->s3_port.is_open)
-        buf_append(&open, catalog->members ? own : LIT("this server"));
+    if (is_own_open)
+        buf_append(&open,
+                   catalog->members ? catalog->js->options->server_name : LIT("this server"));
     for (size_t i = 0; catalog->members && (member = members_at(catalog->members, i)); i++) {
-        const HeardPort *port = map64_get(&catalog->s3_ports, member->server->number);
-        if (!port || js->home->now_ns >= port->heard_ns + SERVER_SILENCE_NS)
-            continue;
-        if (port->facts.is_open)
+        const HeardPort *port = find_port(catalog, member);
+        if (port && (port->flags & flag))
             buf_printf(&open, "%s%.*s", open.len ? ", " : "", SLICE_ARG(member_name(member)));
-        if (port->different_messages)
-            buf_printf(out, KEYS_DIFFER "\n", SLICE_ARG(own), SLICE_ARG(member_name(member)));
     }
     if (open.len)
         buf_printf(out,
-                   "The S3 port is open on %s: anybody who reaches it can read and write without a "
+                   "The %s port is open on %s: anybody who reaches it can read and write without a "
                    "key. To close it, give clients a login, and remove a top-level no_auth_user.\n",
-                   buf_text(&open));
+                   protocol, buf_text(&open));
     buf_done(&open);
+}
+
+void s3_ports_write_warnings(const Catalog *catalog, Buf *out) {
+    const JetStreamOptions *options = catalog->js->options;
+    const Member *member;
+
+    for (size_t i = 0; catalog->members && (member = members_at(catalog->members, i)); i++) {
+        const HeardPort *port = find_port(catalog, member);
+        if (port && port->different_messages)
+            buf_printf(out, KEYS_DIFFER "\n", SLICE_ARG(options->server_name),
+                       SLICE_ARG(member_name(member)));
+    }
+    write_open(catalog, "S3", options->s3_port.is_open, FLAG_OPEN, out);
+    write_open(catalog, "Redis", options->is_redis_port_open, FLAG_REDIS_OPEN, out);
 }

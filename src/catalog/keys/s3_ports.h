@@ -1,12 +1,13 @@
-/* What members tell each other about the logins of their S3 ports, to warn of a port that needs no
- * key and of configured keys that differ; and whose stores are encrypted. On the catalog's worker.
+/* What members tell each other about the logins of their S3 and Redis ports, to warn of a port that
+ * needs no key and of configured keys that differ; and whose stores are encrypted. On the catalog's
+ * worker.
  */
 #pragma once
 
 #include "catalog/catalog.h"
 
-/* For a member: each second, and with the first stored key. A server without an S3 port or stored
- * keys sends nothing until it has heard of a port. */
+/* For a member: each second, and with the first stored key. A server without an S3 port, an open
+ * Redis port or stored keys sends nothing until it has heard of a port. */
 void s3_ports_tick(Catalog *catalog);
 /* CATALOG_S3_PORT: u64 digest of the configured keys | u8 flags | for each member
  * whose store the sender knows to be encrypted: u32 number. */

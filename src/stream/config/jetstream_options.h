@@ -76,6 +76,7 @@ typedef struct JetStreamOptions {
     Slice version; /* what clients are told, "2.15.1" */
     ConfigLimits limits;
     BatchLimits batch;
+    bool is_redis_port_open; /* as RedisOptions.is_open */
     S3PortFacts s3_port;
     bool keys_without_quorum;         /* catalog/keys/key_cache.h */
     const struct KeyUsers *key_users; /* catalog/keys/key_users.h; NULL: there are no listeners */
