@@ -2,7 +2,7 @@
  *   u64 sequence in the origin | i64 time in the origin | u64 sequence before it | u64 key |
  *   char identity[8]
  * A restored message has only the first two, the rest is zeros. For mirrors and sources, key names
- * the source (source.h), and "before" is the position that the entry continues: what was copied
+ * the source (source_key), and "before" is the position that the entry continues: what was copied
  * already, or does not follow, is passed over. */
 #pragma once
 
