@@ -21,7 +21,7 @@ def try_run(context, commands, *arguments):
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
         (folder / "tools").mkdir()
-        for script in "run", "tools/local-cluster", "tools/s3-hint":
+        for script in "run", "tools/local-cluster", "tools/s3-hint", "tools/redis-hint":
             shutil.copy(ROOT / script, folder / script)
         for step in "install", "build":
             (folder / "tools" / step).symlink_to(shutil.which("true"))

@@ -3,7 +3,7 @@
 import socket
 import urllib.request
 
-from lib.resp.valkey import Valkey
+from lib.resp.valkey import Valkey, valkey_program
 from lib.resp.wire import Error, encode
 from lib.run_script import try_run
 from lib.server import HANG_S, until
@@ -225,7 +225,8 @@ def without_a_leader_a_connection_closes_after_its_earlier_replies(context):
         assert client.until_closed() == b"+PONG\r\n"
 
 
-# Another program has port 6379. The last port that is printed is asked.
+# Another program has port 6379. The last port that is printed is asked, and then the printed commands run. They are
+# repeated if they fail, because an election can take long on a busy machine.
 TRY_RUN = r"""
 ip link set lo up
 python -c 'import signal, socket; s = socket.create_server(("127.0.0.1", 6379)); open("taken", "w"); signal.pause()' &
@@ -236,14 +237,22 @@ grep '^Redis:' run.log
 exec 3<>"/dev/tcp/127.0.0.1/$(sed -n 's/^Redis:.*://p' run.log)"
 printf 'INCR n\r\nQUIT\r\n' >&3
 cat <&3
+real_redis_cli=$2
+redis-cli() {
+    for _ in {1..20}; do "$real_redis_cli" -e "$@" >reply && cat reply && return; sleep 0.5; done
+    return 1
+}
+grep '^    redis-cli' run.log >printed
+. ./printed
 """
 
 
 @test()
 def run_opens_and_prints_the_first_free_Redis_ports(context):
-    printed, told = try_run(context, TRY_RUN, "" if context.servers == 1 else "--cluster")
+    mode = "" if context.servers == 1 else "--cluster"
+    printed, told = try_run(context, TRY_RUN, mode, valkey_program("redis-cli"))
     urls = [f"redis://127.0.0.1:{port}" for port in range(6380, 6380 + context.servers)]
-    assert printed.split() == ["Redis:", *urls, ":1", "+OK"], told
+    assert printed.split() == ["Redis:", *urls, ":1", "+OK", "OK", "hello"], told
 
 
 @test()
