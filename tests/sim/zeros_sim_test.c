@@ -232,6 +232,17 @@ static void the_helper_zeroes_the_next_segment_in_step_with_a_fast_log(void **st
     end(open_log());
 }
 
+/* In segments of the usual size, these blocks are not large ones. */
+static void the_helper_adds_no_writes_to_blocks_of_16_kib(void **state) {
+    Log *log = new_fast_log(1, 0);
+    (void)disk_sim_take_writes();
+    log_zeros_keep_step(log, LARGE_BYTES);
+    assert_int_equal(disk_sim_take_writes().bytes, 0);
+    log_zeros_keep_step(log, LARGE_BYTES - PAGE_BYTES);
+    assert_int_not_equal(disk_sim_take_writes().bytes, 0);
+    end(log);
+}
+
 static void the_helper_writes_no_zeros_that_are_not_needed(void **state) {
     Log *log = new_fast_log(1, 0);
     (void)commit(log, 2 * LARGE_PER_SEGMENT, LARGE_BYTES, FAST_MS);
@@ -265,7 +276,7 @@ static void a_late_piece_does_not_lengthen_a_spare_that_was_cut(void **state) {
     assert_int_equal(mailbox_open(&log->box), OK);
     assert_int_equal(mailbox_open(&log->helper_box), OK);
     log->is_threaded = true;
-    log_zeros_keep_step(log, LARGE_BYTES);
+    log_zeros_keep_step(log, PAGE_BYTES);
     log->is_threaded = false;
     Mail *piece = mailbox_take(log->helper_box);
     assert_non_null(piece);
@@ -313,6 +324,7 @@ int main(void) {
         cmocka_unit_test(with_sync_interval_a_fast_log_writes_no_zeros),
         cmocka_unit_test(zeros_cost_no_block_in_a_power_cut),
         cmocka_unit_test(the_helper_zeroes_the_next_segment_in_step_with_a_fast_log),
+        cmocka_unit_test(the_helper_adds_no_writes_to_blocks_of_16_kib),
         cmocka_unit_test(the_helper_writes_no_zeros_that_are_not_needed),
         cmocka_unit_test(the_helper_does_not_zero_a_segment_that_is_larger_than_the_head),
         cmocka_unit_test(a_late_piece_does_not_lengthen_a_spare_that_was_cut),

@@ -16,9 +16,11 @@ enum {
     FAST_LAP_MS = 500,
     /* So many small blocks may lie between large ones, as the names of objects do. */
     SMALL_IN_ROW_MAX = 16,
-    /* A piece has 64 KiB, unless blocks are larger. A commit may wait behind it in the disk. */
+    /* A piece has about 64 KiB. A commit may wait behind it in the disk. */
     PIECE_PARTS = 1024,
     PIECE_BYTES_MAX = 256 * 1024,
+    /* Blocks from this size on would need so many pieces that a throttled disk delays commits. */
+    NO_PIECES_FROM_BYTES = 16 * 1024,
     /* The helper is faster than the log by this share, so that it ends before the head does. */
     LEAD_SHARE = 8,
 };
@@ -84,7 +86,8 @@ void log_zeros_keep_step(Log *log, uint64_t bytes) {
     ZerosPiece *next = &zeros->next;
     const Segment *spare = log_find_spare(log, BLOCK_ALIGN);
 
-    if (log->options.sync_interval_ns || zeros->small_until_zeros > 0 || !spare || !spare->is_new)
+    if (log->options.sync_interval_ns || zeros->small_until_zeros > 0 ||
+        bytes >= NO_PIECES_FROM_BYTES || !spare || !spare->is_new)
         return;
     /* A larger one would take several times the log's own bytes, and that delays commits. */
     if (spare->bytes > log_head_segment(log)->bytes)

@@ -3,7 +3,7 @@
  * A commit into space that was never written changes metadata too, and a small one then takes up to
  * twice as long. While the log grows slowly, the helper fills a new segment with zeros, and few
  * commits meet that burst. A log that grows fast would often wait behind it, so there a new segment
- * is only allocated. The helper then fills it piece by piece, in step with the small blocks that
+ * is only allocated. The helper then fills it piece by piece, in step with the smallest blocks that
  * use up the head; large blocks need no zeros. Where the head still lacks them, a small block now
  * and then brings the zeros for the next ones. Private to this folder. */
 #pragma once
