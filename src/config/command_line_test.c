@@ -96,7 +96,7 @@ static void the_version_depends_on_the_name(void **state) {
         const char *words[3];
         const char *version;
     } cases[] = {{{"/usr/bin/nats-server", "-v"}, "nats-server: v2.15.1\n"},
-                 {{"./holdwater", "-v"}, "holdwater: v0.5.0 (NATS protocol 2.15.1, build "}};
+                 {{"./holdwater", "-v"}, "holdwater: v0.6.0 (NATS protocol 2.15.1, build "}};
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         Buf error = {0}, out = {0};
         CommandLine line;

@@ -2,7 +2,7 @@
 #pragma once
 
 #define VERSION_PROTOCOL "2.15.1" /* what clients, monitoring and the log see */
-#define VERSION_OURS     "0.5.0"
+#define VERSION_OURS     "0.6.0"
 
 enum { VERSION_API_LEVEL = 5 };
 
