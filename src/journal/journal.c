@@ -142,11 +142,14 @@ static JournalBatch *open_batch(Journal *journal, BatchKind kind) {
 }
 
 /* More large records usually follow the first, so the batch then grows to its maximum at once.
- * Untouched pages cost no memory. */
+ * Untouched pages cost no memory. Only a note can follow a record beyond that maximum, and a
+ * doubled block would get pages of its own from the system each time. */
 static void grow(JournalBatch *batch, size_t more) {
     size_t cap = shared_len(batch->log.bytes) * 2;
     if (more >= LARGE_BYTES && cap < JOURNAL_BATCH_BYTES_MAX && batch->kind == BATCH_LOG)
         cap = JOURNAL_BATCH_BYTES_MAX;
+    if (more > JOURNAL_BATCH_BYTES_MAX)
+        cap = batch->log.len + more + NOTE_BYTES;
     while (cap < batch->log.len + more)
         cap *= 2;
     Shared *grown = shared_new(cap);
