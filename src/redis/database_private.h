@@ -187,6 +187,9 @@ bool unit_evicts(const Unit *unit);
 
 /* These are for the subjects of trees. The bytes are borrowed as those of a value. */
 bool unit_read_private(Unit *unit, Slice subject, Slice *out_bytes);
+/* It reads a private message that the caller can do without. The result is empty if there is none,
+ * or if its only copy is damaged. */
+Slice unit_read_hint(Unit *unit, Slice subject);
 void unit_write_private(Unit *unit, Slice subject, Slice bytes);
 void unit_remove_private(Unit *unit, Slice subject);
 /* The key's tree lacks a page, which is an eviction or damage. */

@@ -161,7 +161,8 @@ static Status read_alone(Stream *stream, uint64_t seq, StoredMsg *out_msg) {
     return status;
 }
 
-static bool fetch(Unit *unit, uint64_t seq) {
+/* With may_be_lost, damage that no other replica can repair does not fail the unit. */
+static bool fetch(Unit *unit, uint64_t seq, bool may_be_lost) {
     Stream *stream = unit_stream(unit);
     Status status;
 
@@ -177,7 +178,8 @@ static bool fetch(Unit *unit, uint64_t seq) {
     }
     if (status == ERR_AGAIN || status == ERR_IO)
         unit_fail(unit, "ERR the server cannot read its disk now");
-    else if (status != OK && status != ERR_NOT_FOUND)
+    else if (status != OK && status != ERR_NOT_FOUND &&
+             !(may_be_lost && stream->config->num_replicas <= 1))
         unit_fail(unit, "ERR the key's value is damaged; SET replaces it");
     return status == OK;
 }
@@ -194,7 +196,14 @@ static Key key_of(Unit *unit, Slice subject, const StoredMsg *msg, uint64_t vers
     return key;
 }
 
-typedef enum Need { NEED_COUNT, NEED_EXISTENCE, NEED_PAYLOAD, NEED_MESSAGE, NEED_MARKER } Need;
+typedef enum Need {
+    NEED_COUNT,
+    NEED_EXISTENCE,
+    NEED_PAYLOAD,
+    NEED_HINT,
+    NEED_MESSAGE,
+    NEED_MARKER
+} Need;
 
 static Presence presence_of(const Unit *unit, const MsgSlot *slot) {
     const int64_t age_ns = unit_stream(unit)->config->max_age_ns;
@@ -214,6 +223,7 @@ Presence unit_presence_of(const Unit *unit, uint64_t seq) {
  * 0 if that is unknown. */
 static Key read_key(Unit *unit, Slice subject, uint64_t seq, Need need) {
     LastMessage last = {.stream = unit_stream(unit), .subject = subject, .seq = seq};
+    const bool is_private = need == NEED_PAYLOAD || need == NEED_HINT;
 
     unit_count_work(unit, 1);
     if (!last.stream || unit_has_failed(unit))
@@ -221,8 +231,7 @@ static Key read_key(Unit *unit, Slice subject, uint64_t seq, Need need) {
     const Written *written = unit->round ? writes_find(&unit->round->writes, subject) : NULL;
     if (written && written->draft->kind == DRAFT_REMOVAL)
         return (Key){0};
-    if (written &&
-        (need == NEED_PAYLOAD || (need == NEED_COUNT && written->draft->kind == DRAFT_ONLY)))
+    if (written && (is_private || (need == NEED_COUNT && written->draft->kind == DRAFT_ONLY)))
         return (Key){.message.value.bytes = written->draft->payload, .exists = true};
     if (written)
         return key_of(unit, subject,
@@ -238,10 +247,10 @@ static Key read_key(Unit *unit, Slice subject, uint64_t seq, Need need) {
     if (need == NEED_COUNT || (need == NEED_EXISTENCE && presence == PRESENCE_CERTAIN))
         return (Key){.seq = last.seq, .exists = true};
     unit->work_us += (last.slot.size & MSG_LEN_MASK) / BYTES_PER_US;
-    if (!fetch(unit, last.seq))
+    if (!fetch(unit, last.seq, need == NEED_HINT))
         return (Key){0};
-    return need == NEED_PAYLOAD ? (Key){.message.value.bytes = unit->read.payload, .exists = true}
-                                : key_of(unit, subject, &unit->read, last.seq);
+    return is_private ? (Key){.message.value.bytes = unit->read.payload, .exists = true}
+                      : key_of(unit, subject, &unit->read, last.seq);
 }
 
 Key unit_read(Unit *unit, Slice subject) {
@@ -265,6 +274,10 @@ bool unit_read_private(Unit *unit, Slice subject, Slice *out_bytes) {
 
     *out_bytes = key.message.value.bytes;
     return key.exists;
+}
+
+Slice unit_read_hint(Unit *unit, Slice subject) {
+    return read_key(unit, subject, 0, NEED_HINT).message.value.bytes;
 }
 
 bool unit_evicts(const Unit *unit) {

@@ -3,6 +3,7 @@
 import base64
 import json
 import re
+from pathlib import Path
 
 from lib.cluster.rig import ask, store
 from lib.memory_limit import peak, set_limit
@@ -275,3 +276,25 @@ def a_key_cannot_claim_the_pages_of_another(context):
         assert "damaged" in client.call("LSET", "mine", 0, "changed").text
         assert client.call("DEL", "mine") == 1
         assert client.call("LRANGE", "secret", 0, -1) == [element(number) for number in range(300)]
+
+
+@test(servers=(1,))
+def a_bucket_takes_large_collections_after_the_loss_of_its_last_tree_id(context):
+    """No client can replace that message, and each new tree reads it."""
+    with context.start() as servers:
+        with servers.client() as client:
+            push(client, "damaged", range(300))
+            client.ok("SET", "later", "v" * 100_000)
+        servers[0].stop()
+        logs = Path(servers[0].dir).rglob("log/*.log")
+        (log,) = (path for path in logs if element(0) in path.read_bytes())
+        with log.open("r+b") as file:
+            file.seek(re.search(rb"\$HW\.C(?!\.\d)", file.read()).start())
+            file.write(b"x" * 512)
+        servers[0].start()
+        servers.until_ready()
+        with servers.client() as client:
+            assert "damaged" in client.call("LRANGE", "damaged", 0, -1).text
+            assert client.call("DEL", "damaged") == 1
+            fill_each_type(client, "new")
+            assert_whole(client, "new")

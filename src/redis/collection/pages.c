@@ -150,14 +150,13 @@ void pages_write_record(const Pages *pages) {
     buf_done(&bytes);
 }
 
+/* If its message is lost, the end grows anew. No id is then used twice, but the next leader's sweep
+ * does not find the trees beyond the end. */
 uint64_t tree_ids_end(Unit *unit) {
+    Slice bytes = unit_read_hint(unit, SUBJECT_SLICE(IDS));
     uint64_t end;
-    Slice bytes;
 
-    return unit_read_private(unit, SUBJECT_SLICE(IDS), &bytes) && packed_read_u64(&bytes, &end) &&
-                   end >= FIRST_END && end <= END_MAX
-               ? end
-               : FIRST_END;
+    return packed_read_u64(&bytes, &end) && end >= FIRST_END && end <= END_MAX ? end : FIRST_END;
 }
 
 bool tree_page_remove(Unit *unit, uint64_t id, uint64_t number) {
