@@ -41,6 +41,10 @@ class Application:
         other.nodes, other.model, other.lock = nodes, model, threading.RLock()
         return other
 
+    def progress(self):
+        """It grows while the clients get acknowledgements."""
+        return self.model.acknowledged
+
     def step(self, wire, client):
         if self.lock.acquire(blocking=False):
             try:

@@ -13,11 +13,16 @@ from lib.network import Machine
 from lib.server import HANG_S, until
 from life import releases
 from life.memory import MemoryLimit
-from life.pipeline import Pipeline
+from life.pipeline import SILENCE_S, Pipeline
 from life.volume import MIB, Volume
 from nodes import Node
+from redis.backoff import NoBackoff
+from redis.retry import Retry
+
+from redis import Redis
 
 MACHINES = range(1, 100)
+DATABASE = "life-redis"  # the bucket of the Redis port
 
 
 class Site:
@@ -96,6 +101,8 @@ class Host(Node):
             lines += ["compression: s2_fast" if settings.compression and self.has("route compression") else "", "}"]
         if self.has("s3"):
             lines += [f's3 {{ listen: "{self.address}:9000", no_auth_user: a, replicas: {settings.replicas}', tls, "}"]
+        if settings.redis and self.has("redis"):
+            lines += [f'redis {{ listen: "{self.address}:6379", databases: [{DATABASE}]', tls, "}"]
         if site.has_local_backups:
             lines += [f'backup {{ to: "{self.volume.path}/backups", every: "1y", keep: "14d" }}']
         elif self.has("backups"):
@@ -135,6 +142,11 @@ class Host(Node):
         if self.site.tls:
             return http.client.HTTPSConnection(self.address, 9000, timeout=HANG_S, context=self.site.tls)
         return http.client.HTTPConnection(self.address, 9000, timeout=HANG_S)
+
+    def redis(self):
+        """It repeats nothing by itself, so that each write is sent once."""
+        tls = {"ssl": True, "ssl_ca_certs": self.site.certs["ca.pem"]} if self.site.tls else {}
+        return Redis(self.address, 6379, socket_timeout=HANG_S, socket_connect_timeout=SILENCE_S, retry=Retry(NoBackoff(), 0), **tls)
 
     def close(self):
         self.site.hosts.remove(self)

@@ -11,6 +11,7 @@ import time
 
 from lib.server import HANG_S, until
 from life.applications import Bucket, Jobs, Watchers
+from life.database import Database
 from life.hosts import Host, Site
 from life.objects import Objects
 from life.releases import CURRENT
@@ -37,6 +38,7 @@ class Life:
         self.flags = Bucket(self, "life-flags", keys=12_000, sizes=(1, 200), writes=100)  # has index files
         self.pages = Bucket(self, "life-pages", keys=40, sizes=(20_000, 400_000), writes=1)  # keeps the cleaner busy
         self.jobs, self.objects, self.watchers = Jobs(self), Objects(self), Watchers(self.flags)
+        self.database = Database(self)
         self.applications, self.clients, self.story = [], [], []
         self.is_verbose = is_verbose
 
@@ -60,7 +62,10 @@ class Life:
 
     def deploy(self):
         """Starts the applications that the release can serve."""
-        for application in (self.flags, self.pages, self.jobs, *([self.objects] if self.has("s3") else [])):
+        applications = [self.flags, self.pages, self.jobs]
+        applications += [self.objects] if self.has("s3") else []
+        applications += [self.database] if self.settings.redis and self.has("redis") else []
+        for application in applications:
             with application.lock:
                 application.create()
             if application not in self.applications:
@@ -185,8 +190,8 @@ class Life:
     def work(self, steps=3):
         """Returns when each application has had further acknowledgements."""
         for _ in range(steps):
-            before = {each: each.model.acknowledged for each in self.applications}
-            self.until_clients(lambda: [f"a write to {each.stream}: {each.last_error}" for each in before if each.model.acknowledged == before[each]])
+            before = {each: each.progress() for each in self.applications}
+            self.until_clients(lambda: [f"a write to {each.stream}: {each.last_error}" for each in before if each.progress() == before[each]])
 
     @contextlib.contextmanager
     def paused(self):

@@ -5,6 +5,8 @@ import os
 import tempfile
 from pathlib import Path
 
+from lib.server import until
+
 
 class MemoryLimit:
     """prefix: the words before a command that shall have it. Without cgroups the server is only told the limit."""
@@ -24,4 +26,5 @@ class MemoryLimit:
 
     def close(self):
         if self.group:
+            until(lambda: not (self.group / "cgroup.procs").read_text(), "the end of the process for scripts, which follows the server's")
             os.rmdir(self.group)

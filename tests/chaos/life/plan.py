@@ -13,11 +13,12 @@ SETTINGS = {
     "replicas": (3, 5),  # as far as there are servers
     "cipher": (None, None, "aes", "chacha"),
     "compression": (False, True),  # of streams and routes
-    "tls": (False, True),  # for clients, routes and S3
+    "tls": (False, True),  # for clients, routes, S3 and Redis
     "workers": (1, 2, 3, 4),
     "volume_mib": (400, 512, 768),
     "memory_mib": (None, 512, 1024),
     "small_segments": (False, False, True),  # and frequent checkpoints
+    "redis": (True,),  # its port and its clients
 }
 
 
@@ -90,10 +91,10 @@ FIXED = {
         cipher="aes",
         workers=2,
     ),
-    "a server gets more keys than its memory holds": fixed([("many keys", {})], release=CURRENT, workers=2, memory_mib=128, volume_mib=1024),
-    "a volume fills with small values": fixed([("small values", {})], release=CURRENT, workers=2, volume_mib=160),
-    "backups go to the store's own volume": fixed([("local backups", {})], release=CURRENT, workers=2),
+    "a server gets more keys than its memory holds": fixed([("many keys", {})], release=CURRENT, workers=2, memory_mib=128, volume_mib=1024, redis=False),
+    "a volume fills with small values": fixed([("small values", {})], release=CURRENT, workers=2, volume_mib=160, redis=False),
+    "backups go to the store's own volume": fixed([("local backups", {})], release=CURRENT, workers=2, redis=False),
     "one of four servers has read errors, and one dies while the others are nearly full": fixed(
-        [("read error", {}), ("death without room", {})], release=CURRENT, servers=4, volume_mib=200
+        [("read error", {}), ("death without room", {})], release=CURRENT, servers=4, volume_mib=200, redis=False
     ),
 }

@@ -14,6 +14,7 @@ FIRST_WITH = {
     "backups": "0.3.0",
     "links to the current release": "0.3.0",
     "jumps": "0.4.0",
+    "redis": CURRENT,
 }
 
 
