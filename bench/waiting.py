@@ -27,7 +27,7 @@ def start(stack: ExitStack, options: argparse.Namespace, binary: str) -> list[st
     out, port, pids = folder / "cluster", free_port(), []
     words = [options.binary, "init", "--hosts", ",".join(HOSTS), "--bind-host", "--out", out]
     words += ["--store-dir", folder / "store", "--port", str(port)]
-    for kind in "cluster", "monitor", "s3":
+    for kind in "cluster", "monitor", "s3", "redis":
         words += [f"--{kind}-port", str(free_port())]
     subprocess.run(words, check=True, stdout=subprocess.DEVNULL)
     log = stack.enter_context((folder / "log").open("a"))
