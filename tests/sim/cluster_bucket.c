@@ -137,10 +137,20 @@ static void go_to_day(int64_t day) {
     sim_bucket_settle();
 }
 
+/* The audit's reads can find damage, and a count leaves such messages out until their repair. */
+static void wait_for_repairs(unsigned n) {
+    const uint64_t until_ms = world.now_ms + SETTLE_MS;
+
+    for (const Stream *stream; (stream = server_stream(n, OBJECTS_STREAM)) &&
+                               stream->state.damaged && world.now_ms < until_ms;)
+        world_run(LOOK_MS);
+}
+
 static size_t audit_versions_and_chunks(void) {
     const size_t versions = objects_audit_versions();
 
     for (unsigned n = 0; n < world.count; n++) {
+        wait_for_repairs(n);
         Stream *stream = server_stream(n, OBJECTS_STREAM);
         if (!stream)
             continue;
