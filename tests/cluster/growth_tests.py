@@ -1,5 +1,6 @@
 """The table of what can grow a server (docs/internals/memory.md). Each source runs on three servers
 with little memory, one of which leads: once when they are full already, and once before a start.
+Consumers also meet a change of leader.
 New keys and message ids have the tests in memory_rule_tests.py."""
 
 import collections
@@ -262,7 +263,28 @@ def before_a_start(context, source):
         check_purge(cluster)
 
 
-for way, source in itertools.product((on_full_servers, before_a_start), SOURCES):
+def at_a_new_leader(context, source):
+    with prepared(context, source) as cluster:
+        source.grow(cluster)
+        with cluster["n1"].wire() as wire:
+            leader = ask(wire, "STREAM.INFO.S")["cluster"]["leader"]
+        cluster[leader].stop()
+        others = [member for member in cluster if member.name != leader]
+        with others[0].wire() as wire:
+            ask(
+                wire,
+                "STREAM.INFO.S",
+                wanted=lambda info: info.get("cluster", {}).get("leader") not in (None, leader),
+            )
+            ask(wire, "STREAM.PURGE.S")
+        check_peaks(others)
+
+
+CONSUMERS = [source for source in SOURCES if source.what.endswith(" consumers")]
+for way, source in (
+    *itertools.product((on_full_servers, before_a_start), SOURCES),
+    *itertools.product((at_a_new_leader,), CONSUMERS),
+):
 
     def run(context, way=way, source=source):
         way(context, source)

@@ -224,7 +224,7 @@ Consumer *consumer_new(ConsumerSet *set, const ConsumerConfig *config,
 Consumer *consumer_new_copy(ConsumerSet *set, const Consumer *original) {
     const ConsumerConfig config = consumer_whole_config(original);
     const ConsumerCreation creation = {consumer_name(original), true, original->created_ns, NULL};
-    ConsumerOptions *options = consumer_options_copy(&set->options, original->options);
+    ConsumerOptions *options = consumer_options_ref(original->options);
     Consumer *consumer = new_outside_set(set, &config, options, &creation);
     consumer->delivered_at_ns = original->delivered_at_ns;
     consumer->acked_at_ns = original->acked_at_ns;
@@ -322,7 +322,7 @@ void consumer_free(Consumer *consumer) {
     consumer_forget_acks(consumer);
     mem_free(consumer->acks);
     consumer_memory_release(consumer);
-    consumer_options_release(&consumer->set->options, consumer->options);
+    consumer_options_release(consumer->options);
     consumer_filters_free(consumer->filters);
     mem_free(consumer->stub);
     mem_free(consumer);
@@ -407,13 +407,10 @@ void consumer_leave_lagging(Consumer *consumer) {
 
 void consumer_move(Consumer *consumer, ConsumerSet *to) {
     ConsumerSet *from = consumer->set;
-    ConsumerOptions *options = consumer->options;
     const bool has_pending_outside_filters = consumer->has_pending_outside_filters;
     const size_t pulls = consumer_pulls_at_most(consumer);
     leave_set(consumer);
     consumer->set = to;
-    consumer->options = consumer_options_copy(&to->options, options);
-    consumer_options_release(&from->options, options);
     from->pull_count -= pulls;
     to->pull_count += pulls;
     if (consumer->search) {
@@ -572,7 +569,7 @@ void consumer_change(Consumer *consumer, const ConsumerConfig *config) {
     if (has_new_filters)
         index_filters(consumer);
     consumer_redate(consumer, &old->config, has_moved);
-    consumer_options_release(&set->options, old);
+    consumer_options_release(old);
     if (consumer->is_started && has_new_filters)
         recount_in_steps(consumer);
     if (has_new_filters && consumer_set_decides(set))

@@ -103,7 +103,7 @@ ConsumerOptions *consumer_options_take(Map64 *table, const ConsumerConfig *confi
         }
     } else {
         options = options_new(config, groups, hash);
-        options->is_listed = true;
+        options->table = table;
         map64_put(table, hash, options);
     }
     buf_done(&text);
@@ -111,25 +111,23 @@ ConsumerOptions *consumer_options_take(Map64 *table, const ConsumerConfig *confi
     return options;
 }
 
-ConsumerOptions *consumer_options_copy(Map64 *table, const ConsumerOptions *original) {
-    ConsumerOptions *options = original->is_listed ? map64_get(table, original->hash) : NULL;
-    if (options) {
-        options->refs++;
-        return options;
-    }
-    options =
-        options_new(&original->config, priority_groups_take(&original->config), original->hash);
-    options->is_listed = original->is_listed;
-    if (options->is_listed)
-        map64_put(table, options->hash, options);
+ConsumerOptions *consumer_options_ref(ConsumerOptions *options) {
+    options->refs++;
     return options;
 }
 
-void consumer_options_release(Map64 *table, ConsumerOptions *options) {
+void consumer_options_release(ConsumerOptions *options) {
     if (options == NULL || --options->refs > 0)
         return;
-    if (options->is_listed)
-        map64_remove(table, options->hash);
+    if (options->table)
+        map64_remove(options->table, options->hash);
     priority_groups_unref(options->config.indexed_groups);
     mem_free(options);
+}
+
+void consumer_options_end_table(Map64 *table) {
+    size_t at = 0;
+    for (Map64Slot *slot; (slot = map64_next_slot(table, &at));)
+        ((ConsumerOptions *)slot->value)->table = NULL;
+    map64_done(table);
 }

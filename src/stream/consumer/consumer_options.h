@@ -11,15 +11,17 @@
 typedef struct ConsumerOptions {
     ConsumerConfig config; /* arena, durable_name, name, deliver_subject and filters are empty */
     uint64_t hash;
+    Map64 *table; /* It is NULL if no table lists them. */
     uint32_t refs;
     uint8_t sample_percent;
-    bool is_listed; /* in the table: shared */
     char text[];
 } ConsumerOptions;
 
 /* config is borrowed. */
 ConsumerOptions *consumer_options_take(Map64 *table, const ConsumerConfig *config);
-/* The original belongs to another table. Only the hashes are compared. */
-ConsumerOptions *consumer_options_copy(Map64 *table, const ConsumerOptions *original);
+/* Consumers of several sets may share them, so a change of leader copies no options. */
+ConsumerOptions *consumer_options_ref(ConsumerOptions *options);
 /* NULL-safe. */
-void consumer_options_release(Map64 *table, ConsumerOptions *options);
+void consumer_options_release(ConsumerOptions *options);
+/* The options that other sets still use live on. */
+void consumer_options_end_table(Map64 *table);

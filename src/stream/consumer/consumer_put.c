@@ -82,7 +82,7 @@ void consumer_take_pause(Consumer *consumer, const ConsumerConfig *with) {
     config.pause_until_ns = with->pause_until_ns;
     consumer_config_set_level(&config, consumer->home->turn);
     consumer->options = consumer_options_take(&consumer->set->options, &config);
-    consumer_options_release(&consumer->set->options, old);
+    consumer_options_release(old);
     if (!consumer->is_started)
         return;
     hosting_on_change(consumer);

@@ -154,7 +154,7 @@ static void free_rest(ConsumerSet *set) {
     vec_done(&set->gone);
     vec_done(&set->all);
     map_done(&set->by_name);
-    map64_done(&set->options);
+    consumer_options_end_table(&set->options);
     map64_done(&set->searching);
     name_order_done(&set->order);
     filter_index_done(&set->index);
