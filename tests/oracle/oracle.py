@@ -272,7 +272,8 @@ class Judge:
         finally:
             Wire.patience = 1
         said, rest = [line for line in have if not line.endswith(("None", "nothing else"))], iter(patient)
-        is_late = has_timed_out and Counter(" ".join(said).split()) <= Counter(" ".join(patient).split())
+        words = Counter(word for line in said for word in line.removeprefix("   got").split())  # That prefix is the scenario's, and no answer.
+        is_late = has_timed_out and words <= Counter(" ".join(patient).split())
         is_cut = one["timed"] or is_late or all(line in rest for line in said)
         return want, patient if is_cut else have
 
