@@ -27,6 +27,23 @@ uint64_t mem_large_blocks(void) {
     return large_blocks;
 }
 
+static thread_local bool maps_large_blocks;
+
+void mem_map_large_blocks(void) {
+    maps_large_blocks = true;
+}
+
+static bool is_to_be_mapped(size_t size) {
+    return size >= LARGE_BYTES && size < OWN_PAGES_BYTES && maps_large_blocks;
+}
+
+/* A block that glibc has given pages of its own keeps them when it shrinks. */
+static void *map_block(void *ptr, size_t size) {
+    void *mapped = realloc(ptr, OWN_PAGES_BYTES);
+    void *shrunk = mapped ? realloc(mapped, size) : NULL;
+    return shrunk ? shrunk : mapped;
+}
+
 /* glibc grows the heap of a thread by what one allocation lacks: a system call for each page. A
  * large block that is freed at once grows it for many, and costs no memory until it is used. */
 static void grow_ahead(size_t size) {
@@ -45,14 +62,14 @@ static void grow_ahead(size_t size) {
 }
 
 void *mem_alloc(size_t size) {
-    count_block(size);
-    grow_ahead(size);
-    void *ptr = malloc(size ? size : 1);
+    void *ptr = mem_try_alloc(size);
     ASSERT(ptr != NULL);
     return ptr;
 }
 
 void *mem_zalloc(size_t size) {
+    if (is_to_be_mapped(size))
+        return memset(mem_alloc(size), 0, size);
     count_block(size);
     grow_ahead(size);
     void *ptr = calloc(1, size ? size : 1);
@@ -61,8 +78,7 @@ void *mem_zalloc(size_t size) {
 }
 
 void *mem_realloc(void *ptr, size_t size) {
-    count_block(size);
-    void *grown = realloc(ptr, size ? size : 1);
+    void *grown = mem_try_realloc(ptr, size);
     ASSERT(grown != NULL);
     return grown;
 }
@@ -70,12 +86,12 @@ void *mem_realloc(void *ptr, size_t size) {
 void *mem_try_alloc(size_t size) {
     count_block(size);
     grow_ahead(size);
-    return malloc(size ? size : 1);
+    return is_to_be_mapped(size) ? map_block(NULL, size) : malloc(size ? size : 1);
 }
 
 void *mem_try_realloc(void *ptr, size_t size) {
     count_block(size);
-    return realloc(ptr, size ? size : 1);
+    return is_to_be_mapped(size) ? map_block(ptr, size) : realloc(ptr, size ? size : 1);
 }
 
 char *mem_copy(const void *bytes, size_t len) {

@@ -5,6 +5,7 @@
 
 #include "base/limits.h"
 #include "base/mem.h"
+#include "base/mem_count.h"
 #include "io/worker/thread_load.h"
 
 enum {
@@ -227,6 +228,7 @@ static void run_turns(SharedThread *shared, WorkerSet set, bool have_events) {
 static void run(void *cookie) {
     SharedThread *shared = cookie;
 
+    mem_map_large_blocks(); /* A worker leaves only after the turn that has taken them. */
     thread_load_begin(&shared->load, clock_mono_ns());
     while (!shared->is_quitting) {
         wait_for_members(shared);

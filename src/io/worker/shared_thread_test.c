@@ -5,12 +5,14 @@
 #include <stdint.h>
 
 #include <cmocka.h>
+#include <malloc.h>
 #include <pthread.h>
 #include <semaphore.h>
 #include <stdatomic.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "base/arith.h"
 #include "base/mem.h"
 #include "io/fiber.h"
 #include "io/loop.h"
@@ -115,6 +117,32 @@ static void large_payloads_move_their_worker_away(void **state) {
     const pthread_t shared = call_on(0, take_large_block);
 
     assert_false(pthread_equal(call_on(0, NULL), shared));
+}
+
+static size_t heap_growth;
+
+static void take_many_large_blocks(Worker *here) {
+    (void)here;
+    enum { BLOCKS = 90, BLOCK_BYTES = 256 * 1024 };
+    void *blocks[BLOCKS];
+    const size_t before = mallinfo2().arena;
+
+    for (size_t i = 0; i < BLOCKS; i += 3) {
+        blocks[i] = mem_alloc(BLOCK_BYTES);
+        blocks[i + 1] = mem_zalloc(BLOCK_BYTES);
+        blocks[i + 2] = mem_realloc(mem_alloc(1), BLOCK_BYTES);
+    }
+    heap_growth = minus_or_zero(mallinfo2().arena, before);
+    for (size_t i = 0; i < BLOCKS; i++)
+        mem_free(blocks[i]);
+    (void)sem_post(&released);
+}
+
+static void large_payloads_do_not_fill_the_heap_of_the_shared_thread(void **state) {
+    (void)state;
+    (void)call_on(0, take_many_large_blocks);
+    assert_int_equal(sem_wait(&released), 0);
+    assert_in_range(heap_growth, 0, 4 * 1024 * 1024);
 }
 
 /* Each turn is light, but the thread has been busy since the last one. */
@@ -278,6 +306,7 @@ int main(void) {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
         TEST(a_heavy_turn_moves_its_worker_away_until_it_is_calm),
         TEST(large_payloads_move_their_worker_away),
+        TEST(large_payloads_do_not_fill_the_heap_of_the_shared_thread),
         TEST(the_busiest_worker_leaves_a_full_thread),
         TEST(nobody_waits_behind_a_worker_that_blocks),
         TEST(a_worker_keeps_its_thread_while_a_fiber_is_under_way),
