@@ -126,6 +126,10 @@ def parse_options() -> argparse.Namespace:
     options = parser.parse_args()
     if options.rounds < 1 or options.time <= 0:
         parser.error("--rounds and --time must be positive")
+    try:
+        re.compile(options.only)
+    except re.PatternError as error:
+        parser.error(f"--only {options.only}: {error}")
     for path in options.before, None if options.binary else options.results:
         if path and not path.is_file():
             parser.error(f"{path} does not exist: measure with --binary")
@@ -140,6 +144,8 @@ def main() -> int:
         sys.exit(f"--only {options.only} matches no row")
     runs = Runs.read(options.results) if options.results.is_file() else Runs()
     has_passed = not options.binary or measure_all(options, chosen, runs)
+    if not runs.runs:
+        sys.exit(f"{options.results} has no runs: measure with --binary")
     print(table_report.markdown(chosen, runs, options.before and Runs.read(options.before)))
     if options.chart:
         options.chart.write_text(table_chart.chart(runs))

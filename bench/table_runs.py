@@ -24,8 +24,11 @@ class Runs:
 
     @classmethod
     def read(cls, path: Path) -> Self:
-        versions, *runs = map(json.loads, path.read_text().splitlines() or ["{}"])
-        return cls(versions, [Run(**run) for run in runs])
+        try:
+            versions, *runs = map(json.loads, path.read_text().splitlines() or ["{}"])
+            return cls(versions, [Run(**run) for run in runs])
+        except (ValueError, TypeError) as error:
+            raise SystemExit(f"{path} is no file of saved runs: {error}") from error
 
     def write(self, path: Path) -> None:
         lines = [self.versions, *(run._asdict() for run in self.runs)]

@@ -18,7 +18,7 @@ from harness import Generator, add_generator_options, free_port, until
 HOSTS = ["127.0.0.2", "127.0.0.3", "127.0.0.4"]
 BACKUP = r"^backup \{\n(?:.*\n)*?\}"
 OUR_KEYS = r"monitor_auth|console|min_replicas|keys_without_quorum|include(?=\?)"
-ONLY_OURS = rf"^s3 \{{\n(?:.*\n)*?\}}|^ *(?:{OUR_KEYS})\b.*"
+ONLY_OURS = rf"^(?:s3|redis) \{{\n(?:.*\n)*?\}}|^ *(?:{OUR_KEYS})\b.*"
 
 
 def start(stack: ExitStack, options: argparse.Namespace, binary: str) -> list[str]:
