@@ -40,7 +40,8 @@ def paho_client(port, name, tls=None, **options):
         yield client, lambda: events.get(timeout=HANG_S)
     finally:
         client.disconnect()
-        client.loop_stop()
+        with contextlib.suppress(AttributeError):  # paho raises it if its thread ends at this moment.
+            client.loop_stop()
 
 
 @test()
