@@ -20,7 +20,8 @@
 #define SLOWDOWN 1
 #endif
 
-enum { SEED_CPU_SECONDS_MAX = 20 * SLOWDOWN };
+/* It ends a seed that hangs. The longest sound ones take 20 s on a slow machine. */
+enum { SEED_CPU_SECONDS_MAX = 60 * SLOWDOWN };
 
 static struct {
     Rand rand;
