@@ -116,6 +116,9 @@ class Run:
     def peaks(self) -> list[int]:
         return [host.peak_mb() for host in self.hosts]
 
+    def on_refusal(self) -> None:
+        self.peaks()  # It ends the run if a server has ended.
+
     def try_batch(self, wire: Wire, text: bytes, count: int) -> bool:
         with suppress(OSError, Closed):
             wire.send(text)
@@ -138,7 +141,7 @@ class Run:
             )
             text, sent = b"".join(puts), time.monotonic()
             while not self.try_batch(wire, text, len(numbers)):
-                self.peaks()
+                self.on_refusal()
                 self.repeats += 1
                 if time.monotonic() - sent > PATIENCE_S:
                     sys.exit("puts are refused for good")

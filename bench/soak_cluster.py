@@ -110,6 +110,9 @@ class Cluster(Run):
         wire.lines = partial(wire.lines, 3 * TIMEOUT_S)  # The default is minutes.
         return wire
 
+    def on_refusal(self) -> None:
+        """A server may be down on purpose. The soak looks for ended ones between the faults."""
+
     def restart(self, host: Host) -> int:
         """Starts the server again as --binary, and returns the exit code of its stop."""
         host.process.terminate()
