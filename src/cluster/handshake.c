@@ -332,8 +332,10 @@ static void on_timer(Timer *timer) {
         handshake->path == PATH_DIRECT) {
         on_handshake(&handshake->conn,
                      handshake->kind == LINK_GATEWAY
-                         ? "timeout: each gateway needs a tls block, or none"
-                         : "timeout: each server of a cluster needs a tls block, or none");
+                         ? "timeout: the other server hangs, is cut off or has no TLS; each "
+                           "gateway needs a tls block, or none"
+                         : "timeout: the other server hangs, is cut off or has no TLS; each "
+                           "server of a cluster needs a tls block, or none");
         conn_close(&handshake->conn, CONN_END_OURS);
         return;
     }

@@ -50,6 +50,18 @@ def links_are_encrypted_and_both_sides_show_who_they_are(context):
         shutil.rmtree(folder)
 
 
+@test(only_ours=True)
+def a_frozen_server_is_not_only_blamed_on_its_tls_block(context):
+    with tempfile.TemporaryDirectory(prefix="hw-certs-") as folder:
+        block = f"tls {{ {Certs(folder).make('server').block()} }}"
+        with Cluster(context.binary, 1, block=block) as cluster:
+            cluster["n1"].signal(signal.SIGSTOP)
+            try:
+                cluster.add("n2", block=block).start().until_logged("the other server hangs")
+            finally:
+                cluster["n1"].signal(signal.SIGCONT)
+
+
 @test()
 def only_certificates_that_name_a_route_or_the_user_join(context):
     with tempfile.TemporaryDirectory(prefix="hw-certs-") as folder:
