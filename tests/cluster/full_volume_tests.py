@@ -2,6 +2,7 @@
 
 import contextlib
 import itertools
+import signal
 
 from lib.cluster.clocks import give_clock
 from lib.cluster.disks import delay_syncs
@@ -152,6 +153,27 @@ def a_purge_passes_when_both_followers_are_full_and_the_leader_is_not(context):
 
     with on_volumes(context, NO_LIMIT, (10 * SIZE, SIZE, SIZE)) as cluster:
         check_room_returns(cluster, remove, 250)  # more at once than the followers have in reserve
+
+
+@test(only_ours=True)
+def a_follower_that_calls_its_silent_leader_still_counts_as_full(context):
+    def has_no_leader():
+        (account,) = follower.get("/jsz?acc=A&streams=true")["account_details"]
+        return "leader" not in account["stream_detail"][0]["cluster"]
+
+    with on_volumes(context, NO_LIMIT, (10 * SIZE, SIZE // 3, SIZE)) as cluster, cluster["n1"].wire() as wire:
+        leader, follower = cluster["n1"], cluster["n2"]
+        bucket, keys = create_bucket(cluster, "b"), itertools.count()
+        cluster["n3"].kill()
+        until(lambda: not put(wire, bucket, [next(keys) for _ in range(16)]), "a refusal")
+        until(lambda: delete(wire, bucket, 0), "a delete")  # a quiescent follower would not call
+        leader.signal(signal.SIGSTOP)
+        until(has_no_leader, "a follower without a leader")
+        follower.signal(signal.SIGSTOP)
+        leader.signal(signal.SIGCONT)
+        assert bucket.put(wire, itertools.islice(keys, 100), 100, timeout=3)  # more than the follower's reserve
+        follower.signal(signal.SIGCONT)
+        until(lambda: (wire.api("STREAM.PURGE.KV_b", timeout=3) or {}).get("success"), "a purge")
 
 
 @test(only_ours=True)

@@ -190,7 +190,6 @@ static void on_send(void *cookie, const ConsensusMessage *message) {
         sent.hint = replica->committed;
     if (sent.type == CONSENSUS_APPEND_REPLY)
         sent.is_forced = replica_has_readers(replica);
-    replica_room_on_send(replica, &sent);
     replica_tie_on_send(replica, &sent);
     replica_restart_on_send(replica, &sent);
     replica_send(replica, &sent);

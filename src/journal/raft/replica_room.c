@@ -31,8 +31,10 @@ static bool is_full(const Journal *journal) {
            journal_memory_state(journal) == MEMORY_FULL;
 }
 
+/* MESSAGE_HELLO has the type of a heartbeat's reply, but no hint and no window. */
 static bool is_reply(const ConsensusMessage *message) {
-    return message->type == CONSENSUS_APPEND_REPLY || message->type == CONSENSUS_HEARTBEAT_REPLY;
+    return message->type == CONSENSUS_APPEND_REPLY ||
+           (message->type == CONSENSUS_HEARTBEAT_REPLY && message->hint);
 }
 
 typedef bool MemberTest(const Replica *replica, uint64_t member, uint64_t bytes);

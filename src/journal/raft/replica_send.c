@@ -88,6 +88,7 @@ void replica_send(Replica *replica, const ConsensusMessage *message) {
     out.is_question = replica->is_asking && message->type == CONSENSUS_HEARTBEAT && message->asker;
     if (!replica_quiescence_on_send(replica, &out.message))
         return;
+    replica_room_on_send(replica, &out.message);
     if (message->type == CONSENSUS_SNAPSHOT) {
         replica_note_sent_snapshot(replica, message->to);
         if (message->index != replica->group->index_applied)
