@@ -9,7 +9,7 @@ import tempfile
 from pathlib import Path
 
 from lib.certs import Certs
-from lib.cluster.commands import until_found, until_reported, until_shown
+from lib.cluster.commands import LOGIN, status, until_found, until_reported, until_shown
 from lib.cluster.failover import fail_over, metric, until_unreachable
 from lib.cluster.gateways import pin_of
 from lib.cluster.read_replicas import KEY, until_current
@@ -70,6 +70,19 @@ def status_tells_what_a_server_or_zone_would_take_along(context):
                 store(wire, "S", str(at))
         name = "holdwater_stream_replication_lag_entries"
         until(lambda: max(metric(member, name, 'stream_name="S"')[0] for member in cluster.running()) >= 5, "the lag")
+
+
+@test(only_ours=True)
+def status_does_not_count_on_a_server_that_has_just_frozen(context):
+    with healthy_cluster(context.binary) as cluster:
+        url = cluster["n1"].url
+        with cluster["n1"].wire() as wire:
+            configure(wire, "CREATE", "S", 3)
+        until_shown(context, url, "ok", "any one server: nothing")
+        cluster["n3"].signal(signal.SIGSTOP)
+        _, screen = status(context, NATS_URL=url, **LOGIN)
+        cluster["n3"].signal(signal.SIGCONT)
+        assert "taken away? No" in screen and ": nothing" not in screen, screen
 
 
 @test(only_ours=True)

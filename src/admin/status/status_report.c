@@ -286,6 +286,13 @@ static json_t *list_warnings(const json_t *findings) {
     return warnings;
 }
 
+static bool has_silent_server(const json_t *findings) {
+    for (size_t i = 0; i < json_array_size(findings); i++)
+        if (has_text(json_array_get(findings, i), "kind", "no_answer"))
+            return true;
+    return false;
+}
+
 static bool is_any_blocking(const json_t *findings) {
     for (size_t i = 0; i < json_array_size(findings); i++)
         if (json_is_true(json_object_get(json_array_get(findings, i), "blocks_restart")))
@@ -317,6 +324,8 @@ static void add_verdict(json_t *report, const json_t *data, const json_t *findin
 static json_t *finish_report(json_t *report, const json_t *view, json_t *findings) {
     const json_t *viewer = json_object_get(view, "server");
 
+    if (has_silent_server(findings)) /* The view still counts on its replicas. */
+        json_object_del(report, "losses");
     add_verdict(report, json_object_get(view, "data"), findings);
     json_object_update_new(report,
                            json_pack("{sssssbsoso}", "asked", text_of(viewer, "name"), "now",
