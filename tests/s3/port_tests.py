@@ -336,6 +336,14 @@ until fail_over --from east --to west --dry-run | grep -A1 'cannot be reached'; 
 ./run failover --help
 """
 
+TRY_DEFAULT_REPLICAS = r"""
+ip link set lo up
+./run --cluster -sd "$PWD/data" 2>run.log &
+until grep -q 'Ctrl-C stops' run.log; do kill -0 $!; sleep 0.05; done
+nats -s nats://127.0.0.1:4222 --timeout 1m kv add fresh >&2
+nats -s nats://127.0.0.1:4222 --timeout 1m stream info KV_fresh --json
+"""
+
 # The README's commands: $1 starts the servers, $2 follows in another terminal, and $3 is its program, which never
 # ends. curl and redis-cli repeat a request that fails, because an election can take long on a busy machine.
 TRY_README = r"""
@@ -377,6 +385,12 @@ def the_readme_leads_to_a_write_that_survives_a_killed_server(context):
     printed, told = try_run(context, TRY_README, start, steps, program, modules, valkey_program("redis-cli"))
     key, file, watched = re.findall(r"prints: (.*)", readme)
     assert printed.splitlines() == ["OK", key, file, watched], told
+
+
+@test(servers=(3,))
+def the_cluster_of_run_replicates_a_bucket_that_asks_for_nothing(context):
+    printed, told = try_run(context, TRY_DEFAULT_REPLICAS)
+    assert json.loads(printed)["config"]["num_replicas"] == 3, told
 
 
 @test(servers=(3,))
