@@ -50,7 +50,8 @@ def running(words):
     """Yields the lines that the program has printed so far."""
     lines = []
     with tempfile.NamedTemporaryFile() as log, Process(words, log.name, stdout=subprocess.PIPE, text=True) as process:
-        reader = threading.Thread(target=lambda: lines.extend(map(str.strip, process.stdout)))
+        whole = (line.strip() for line in process.stdout if line.endswith("\n"))  # the kill may cut the last
+        reader = threading.Thread(target=lines.extend, args=(whole,))
         reader.start()
         try:
             yield lines
