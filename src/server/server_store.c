@@ -239,6 +239,7 @@ Status server_begin_store(Server *server) {
         LOG_WARNING("Temporary storage directory used, data could be lost on system reboot", "%s",
                     "");
     server->store_began_ns = clock_mono_ns();
+    worker_enter(server->main); /* A takeover runs workers of its own meanwhile. */
     status = thread_start("recovery", recover, server, &server->recovering);
     if (status != OK)
         FATAL("Could not make threads", "%s", server_os_error(reason));

@@ -5,6 +5,7 @@ import hashlib
 import json
 import os
 import shutil
+import signal
 import socket
 import subprocess
 import tarfile
@@ -632,6 +633,22 @@ def takeover_without_space_refuses_the_start(context):
         finally:
             subprocess.run(["umount", folder], check=True)
             os.rmdir(folder)
+
+
+@test()
+def a_reload_that_switches_jetstream_on_takes_over_beside_the_monitoring_port(context):
+    def has_started():
+        two.get("/varz")
+        return "to start JetStream" in two.log_text()
+
+    one, before = filled(plain)
+    with contextlib.closing(one), Server(context.binary, ACCOUNTS, directory=one.dir, jetstream=False, monitor=True) as two:
+        with open(f"{one.dir}/server.conf", "a") as conf:
+            conf.write(f'\njetstream {{ store_dir: "{one.dir}/store" }}\n')
+        two.signal(signal.SIGHUP)
+        until_now(has_started, two.log_text)
+        with Wire(two.port) as wire:
+            compare(before, look(wire))
 
 
 @test()

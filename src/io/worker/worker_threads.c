@@ -33,6 +33,10 @@ void loop_enter(WorkerLoop *loop) {
     current = loop->worker;
 }
 
+void worker_enter(Worker *main) {
+    current = main;
+}
+
 void worker_will_block(void) {
     if (current == NULL)
         return;
