@@ -119,8 +119,6 @@ struct WorkerLoop {
 };
 
 bool workers_are_running(void);
-/* The calling thread runs this worker from now on. */
-void loop_enter(WorkerLoop *loop);
 /* This is when it needs a turn without mail or input: 0 for now, UINT64_MAX for never. */
 uint64_t loop_due_ns(const WorkerLoop *loop);
 /* These are the two halves of a turn. The second returns how long it has taken. */

@@ -51,9 +51,9 @@ MUST_CHECK Status workers_new(unsigned count, Worker ***out_all);
  * to each other before arrives before anything that is mailed from now on, by whomever. */
 MUST_CHECK Status workers_start(Worker **all);
 
-/* The calling thread is this main worker's from now on, also while another thread starts other
- * workers. workers_join ends that. */
-void worker_enter(Worker *main);
+/* The calling thread is this worker's from now on, also while another thread starts other workers.
+ * workers_join ends that. */
+void worker_enter(Worker *worker);
 
 /* Runs the main worker's loop on the calling thread until worker_quit(main). */
 void worker_run(Worker *main);

@@ -190,7 +190,7 @@ static void wait_for_members(SharedThread *shared) {
 static void run_turn(SharedThread *shared, uint64_t index, bool has_events) {
     WorkerLoop *loop = loop_at(shared, index);
 
-    loop_enter(loop);
+    worker_enter(loop->worker);
     loop->worker->now_ns = clock_mono_ns();
     if (has_events || timer_heap_next_ns(&loop->timers) <= loop->worker->now_ns)
         loop_fetch_events(loop, false);

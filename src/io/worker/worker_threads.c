@@ -29,12 +29,8 @@ bool worker_is_current(const Worker *worker) {
     return current == worker || !atomic_load_explicit(&is_running, memory_order_relaxed);
 }
 
-void loop_enter(WorkerLoop *loop) {
-    current = loop->worker;
-}
-
-void worker_enter(Worker *main) {
-    current = main;
+void worker_enter(Worker *worker) {
+    current = worker;
 }
 
 void worker_will_block(void) {
@@ -80,7 +76,7 @@ static void run_alone(WorkerLoop *loop, uint64_t calm_ns) {
 void worker_run(Worker *worker) {
     WorkerLoop *loop = worker->loop;
 
-    loop_enter(loop);
+    worker_enter(worker);
     if (loop->shared == NULL) {
         do
             worker_turn(worker, true);
