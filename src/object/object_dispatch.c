@@ -203,6 +203,12 @@ static void run_write(ApiCall *call, Stream *stream) {
 
 /* ---- arrivals ---- */
 
+/* The next start may still find the entry of an earlier attempt (ERR_UNSURE), so the lack of its
+ * receipt proves nothing. */
+static bool is_outcome_open(const OpenCall *open, const Stream *stream) {
+    return open->history.may_have_stored && journal_health(stream->js->journal) == ERR_IO;
+}
+
 /* Also after stream_confirm_lead and fence_delays. */
 static void run_at_leader(ApiCall *call) {
     OpenCall *open = call->cookie;
@@ -217,7 +223,7 @@ static void run_at_leader(ApiCall *call) {
         on_error(call, api_error(JSStreamNotFoundErr));
     } else if (open->verb->runs_cut_off && stream_is_cut_off_read_replica(stream)) {
         run_verb(call, stream);
-    } else if (!stream_is_served(stream) ||
+    } else if (!stream_is_served(stream) || is_outcome_open(open, stream) ||
                !jetstream_has_level(call->js, verb_bucket_kind(open->verb)->level)) {
         on_error(call, api_error(JSClusterNotAvailErr));
     } else if (fence_has_expired(open, stream)) {

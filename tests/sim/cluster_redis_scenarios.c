@@ -218,6 +218,26 @@ static void reply_is_too_large_for_a_receipt(void) {
     expect_unknown_outcome(commit_unheard("MULTI|INCR n|GET large|EXEC"));
 }
 
+/* The next start may find the entry, although it has left no receipt. The call may be refused only
+ * if the log has failed before it wrote the entry. */
+static void only_replica_fails_to_sync_a_round(void) {
+    world_begin(3);
+    watch_until_settled(SETTLE_MS);
+    book = database_create(1, 1);
+    watch_until_settled(SETTLE_MS);
+    a = watch_leader_of(book);
+    ask(a, "INCR n", "1");
+    world_run(FAILOVER_MS);
+    machine_enter(a);
+    disk_sim_fail_for(2, UINT32_MAX);
+    const bool is_refused =
+        pipeline_wait(pipeline_send(pick(world.count), "INCR n")) == PIPELINE_ANSWERED;
+    ask(pick(world.count), "INCR other", "-ERR");
+    server_end(a, END_KILL);
+    if (is_refused)
+        finish_with("1");
+}
+
 /* ---- changes of the leader ---- */
 
 /* Each call must be answered, and n has had each value once. */
@@ -480,15 +500,27 @@ static void database_fills_a_single_server(void) {
 }
 
 const ClusterScenario cluster_redis_scenarios[] = {
-    {"rounds_meet_faults", cluster_run_redis},    {"rounds_meet_anything", cluster_run_with_redis},
-    SCENARIO(rounds_on_a_single_server),          SCENARIO(leader_dies_before_its_answer),
-    SCENARIO(receipt_is_in_a_checkpoint),         SCENARIO(receipt_is_in_a_snapshot),
-    SCENARIO(receipt_is_dropped_for_its_age),     SCENARIO(receipt_is_dropped_for_newer_ones),
-    SCENARIO(reply_is_too_large_for_a_receipt),   SCENARIO(step_down_meets_a_round),
-    SCENARIO(long_pipelines_lose_their_leader),   SCENARIO(deposed_leader_is_asked_for_a_key),
-    SCENARIO(round_follows_a_put_in_flight),      SCENARIO(round_waits_for_a_held_transaction),
-    SCENARIO(question_passes_a_running_round),    SCENARIO(fence_expires_in_the_queue),
-    SCENARIO(database_is_deleted_during_a_round), SCENARIO(first_writes_create_the_database),
-    SCENARIO(database_fills_its_bucket),          SCENARIO(database_fills_the_disks),
-    SCENARIO(database_fills_a_single_server),     {0},
+    {"rounds_meet_faults", cluster_run_redis},
+    {"rounds_meet_anything", cluster_run_with_redis},
+    SCENARIO(rounds_on_a_single_server),
+    SCENARIO(leader_dies_before_its_answer),
+    SCENARIO(receipt_is_in_a_checkpoint),
+    SCENARIO(receipt_is_in_a_snapshot),
+    SCENARIO(receipt_is_dropped_for_its_age),
+    SCENARIO(receipt_is_dropped_for_newer_ones),
+    SCENARIO(reply_is_too_large_for_a_receipt),
+    SCENARIO(step_down_meets_a_round),
+    SCENARIO(long_pipelines_lose_their_leader),
+    SCENARIO(deposed_leader_is_asked_for_a_key),
+    SCENARIO(round_follows_a_put_in_flight),
+    SCENARIO(round_waits_for_a_held_transaction),
+    SCENARIO(question_passes_a_running_round),
+    SCENARIO(fence_expires_in_the_queue),
+    SCENARIO(database_is_deleted_during_a_round),
+    SCENARIO(first_writes_create_the_database),
+    SCENARIO(database_fills_its_bucket),
+    SCENARIO(database_fills_the_disks),
+    SCENARIO(database_fills_a_single_server),
+    SCENARIO(only_replica_fails_to_sync_a_round),
+    {0},
 };
