@@ -146,8 +146,10 @@ static void a_store_is_at_rest_until_something_is_to_be_done(void **state) {
     Tally *two = tally_new(2, 1, false);
     start();
     turns_until_at_rest();
+    const Log *log = journal_log(all[0]->journal);
+    const LogPosition head = log_head(log);
     append(two, 1);
-    while (two->group.in_flight)
+    while (two->group.in_flight || log_head(log) == head) /* The log moves its head last. */
         worker_turn(all[1], false);
     assert_false(journal_store_is_at_rest(store)); /* though worker 0 sleeps */
     turns_until_at_rest();
