@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/arith.h"
 #include "base/mem.h"
 #include "bus/extensions.h"
 #include "io/clock.h"
@@ -49,18 +50,18 @@ static int64_t after(int64_t time_ns, int64_t ttl_ns) {
 }
 
 static void set_due(Lease *lease, int64_t due_ns) {
+    const uint64_t cut_ns = due_ns < lease->due_ns ? (uint64_t)lease->due_ns - (uint64_t)due_ns : 0;
     clock_step_forget_lease(lease->stream, lease->seq);
     lease->due_ns = due_ns;
     if (lease->bind.len)
         return;
-    /* The clock may have jumped since the entry was proposed, so what was left before counts too.
-     */
+    /* The clock may have jumped since the entry was proposed, so what was left before counts too,
+     * less what the entry has cut off. */
     const int64_t now_ns = jetstream_now_ns(lease->stream->js);
     const uint64_t mono_ns = clock_mono_ns(), ttl_ns = (uint64_t)lease->ttl_ns;
-    uint64_t left_ns = due_ns > now_ns ? (uint64_t)due_ns - (uint64_t)now_ns : 0;
-    if (lease->held_until_ns > mono_ns && lease->held_until_ns - mono_ns > left_ns)
-        left_ns = lease->held_until_ns - mono_ns;
-    lease->held_until_ns = mono_ns + (left_ns < ttl_ns ? left_ns : ttl_ns);
+    const uint64_t left_ns = due_ns > now_ns ? (uint64_t)due_ns - (uint64_t)now_ns : 0;
+    const uint64_t before_ns = minus_or_zero(minus_or_zero(lease->held_until_ns, mono_ns), cut_ns);
+    lease->held_until_ns = mono_ns + least(most(left_ns, before_ns), ttl_ns);
 }
 
 /* A mirror's leases rest: it gets their ends from its origin. */
