@@ -3,7 +3,9 @@
 code block of the README as printed, and the commands that install the clients. Then, on a second fresh system, the tarball is run and the
 package is installed, used, upgraded and removed. Those of an older release must work on a newer.
 
-Needs root, debootstrap, micromamba, the package registries, and ports 4222 and 8222 free. It tests the last
+The user has this system's Rust and Go, which conda-forge may get late, and micromamba for the other languages.
+
+Needs root, debootstrap, those three, the package registries, and ports 4222 and 8222 free. It tests the last
 commit, and takes a quarter of an hour for each release on two cores."""
 
 import argparse
@@ -99,6 +101,13 @@ def fresh_system(base, root):
     return root
 
 
+def copy_language(root, name, *tell_folder):
+    folder = subprocess.run(tell_folder, check=True, capture_output=True, text=True).stdout.strip()
+    run("cp", "-a", f"{folder}/.", root / "opt" / name)
+    for program in (root / "opt" / name / "bin").iterdir():
+        (root / "usr/local/bin" / program.name).symlink_to(f"/opt/{name}/bin/{program.name}")
+
+
 def readme_script(has_check):
     (_, start), (_, steps), (_, program) = blocks(ROOT / "README.md")
     install = re.search("`(npm install .*?)`", (ROOT / "README.md").read_text())[1]
@@ -106,7 +115,7 @@ def readme_script(has_check):
     return f"""{CLONE}
 serve ./run; kill $server; wait $server
 {start.strip()} 2>run.log & server=$!
-until grep -q '^Ctrl-C' run.log; do [ -d /proc/$server ]; sleep 1; done
+until grep -qs '^Ctrl-C' run.log; do [ -d /proc/$server ] || {{ cat run.log; exit 1; }}; sleep 1; done
 sudo apt-get install -y -qq curl redis-tools
 PID=$(sed -n 's/^Process ids: n1 \\([0-9]*\\).*/\\1/p' run.log)
 ({steps.replace("PID", "$PID")}) | grep 'Still here'
@@ -147,6 +156,8 @@ def main():
                 run("debootstrap", "--variant=minbase", tools, release, base)
             root = fresh_system(base, folder / release)
             shutil.copy(micromamba, root / "usr/local/bin")
+            copy_language(root, "rust", "rustc", "--print", "sysroot")
+            copy_language(root, "go", "go", "env", "GOROOT")
             run("git", "-C", ROOT, "bundle", "create", root / "holdwater.bundle", "HEAD")
             if options.only_check:
                 inside(root, f"{CLONE}\n./check\n")
