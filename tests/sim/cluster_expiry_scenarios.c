@@ -1,4 +1,4 @@
-/* Runs in which many messages expire at once and leave markers. */
+/* Runs in which messages expire while their servers are down, and leave markers. */
 #include "cluster_stage.h"
 #include "stream/write/stream_parts.h"
 
@@ -104,8 +104,28 @@ static void pinned_expiry_resumes_from_a_checkpoint(void) {
     expect_one_marker_each();
 }
 
+/* A start replays the touch, which has made the lease shorter. */
+static void shortened_lease_runs_out_while_all_are_down(void) {
+    enum { TTL_MS = 60 * 1000 };
+
+    begin_with(BOOK_LOG, "\"storage\":\"file\"");
+    watch_until_settled(SETTLE_MS);
+    must(client_ask_with(a, book, "s0.lock", "HW-Lease: 1h", "x"), "a lease");
+    must(client_ask(a, book, "$JS.API.HW.TOUCH.S0",
+                    "{\"subject\":\"s0.lock\",\"seq\":1,\"ttl\":\"60s\"}"),
+         "a touch");
+    for (unsigned n = 0; n < world.count; n++)
+        server_end(n, END_POWER_CUT);
+    world_run(TTL_MS);
+    fault_heal_all();
+    world_run(SETTLE_MS);
+    if (stream_on(a)->state.last_seq != 2)
+        seed_fail("the lease has not ended");
+}
+
 const ClusterScenario cluster_expiry_scenarios[] = {
     SCENARIO(bounded_expiry_outlasts_restarts),
     SCENARIO(pinned_expiry_resumes_from_a_checkpoint),
+    SCENARIO(shortened_lease_runs_out_while_all_are_down),
     {0},
 };
