@@ -47,7 +47,8 @@ typedef struct Faults {
 /* The surviving replicas of some stream differ. A failover does not wait for one that is offline,
  * and the ledger requires the newest. */
 static bool do_survivors_differ;
-/* By Book.number: in the last failover it continued from a read replica. */
+/* By Book.number: in the last failover it continued from a read replica that the lost region knew
+ * of. */
 static bool is_promoted[BOOKS_MAX];
 
 static Faults plan_faults(bool has_any, unsigned spared) {
@@ -252,6 +253,17 @@ static bool has_older_replica(const Book *book, const Stream *survivor, unsigned
     return false;
 }
 
+/* The cut may have kept the other regions from hearing of it. */
+static bool has_dropped_read_replicas(const Book *book, unsigned region) {
+    for (unsigned n = 0; n < world.count; n++) {
+        const Asset *asset =
+            regions_of(n) == region ? map64_get(&catalog_on(n)->by_group, book->group) : NULL;
+        if (asset && assignment_voters(&asset->assignment) == asset->assignment.count)
+            return true;
+    }
+    return false;
+}
+
 static void go_back(unsigned region) {
     const Stream *survivors[BOOKS_MAX] = {0};
 
@@ -266,7 +278,8 @@ static void go_back(unsigned region) {
             (loses_messages(origin, of_origin) || follower_has_seen_rollback(book) ||
              (origin->kind == BOOK_QUEUE && loses_messages(book, survivors[i]))))
             follower_note_rollback(book, own, of_origin ? of_origin->state.last_seq : 0);
-        is_promoted[i] = survivors[i] && stream_is_read_replica(survivors[i]);
+        is_promoted[i] = survivors[i] && stream_is_read_replica(survivors[i]) &&
+                         !has_dropped_read_replicas(book, region);
         if (!survivors[i])
             continue;
         do_survivors_differ |= has_older_replica(book, survivors[i], region);
