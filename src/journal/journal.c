@@ -521,7 +521,8 @@ static uint64_t deliver_entries(JournalBatch *batch, Status why_all, uint64_t ma
                                                   : OK;
         if (why != OK) {
             group->in_flight--;
-            group->ops->refused(group, &record, &context, why);
+            group->ops->refused(group, &record, &context,
+                                store_space_shown_cause(batch->journal, why));
             continue;
         }
         LogPosition place = batch->kind == BATCH_LOG ? batch->log.place + at : 0;

@@ -131,8 +131,12 @@ IndexRoom journal_index_room(const Journal *journal) {
                        .replaced = &space->replaced};
 }
 
+Status store_space_shown_cause(const Journal *journal, Status why) {
+    return why == ERR_IO && log_has_failed_for_space(journal->store->log) ? ERR_FULL : why;
+}
+
 Status journal_shown_health(const Journal *journal) {
-    return log_has_failed_for_space(journal->store->log) ? ERR_FULL : journal_health(journal);
+    return store_space_shown_cause(journal, journal_health(journal));
 }
 
 bool store_space_is_unwatched(const StoreSpace *space) {

@@ -66,6 +66,8 @@ void store_space_end_round(StoreSpace *space, uint64_t gain);
 
 /* On each worker, at its submit step. */
 void store_space_end_turn(Journal *journal);
+/* This gives the cause of a refusal as journal_shown_health would name it. */
+Status store_space_shown_cause(const Journal *journal, Status why);
 
 /* The rest is for any thread. */
 SpaceBudget store_space_budget(const StoreSpace *space);

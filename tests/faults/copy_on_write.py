@@ -90,6 +90,7 @@ def without_a_spare_it_is_a_full_disk_and_no_failed_one(context):
         assert bucket.put(wire, [0])["err_code"] == OUT_OF_SPACE  # its commit fails
         until(lambda: "remove snapshots" in server.log_text(), server.log_text)
         assert bucket.put(wire, [0])["err_code"] == OUT_OF_SPACE
+        assert wire.api("STREAM.PURGE.KV_b")["error"]["err_code"] == OUT_OF_SPACE  # only the journal refuses it
         assert server.get("/healthz?js-server-only=true")["warning"] == "JetStream store is out of space"
         assert "check the disk" not in server.log_text()
         server.heal()
