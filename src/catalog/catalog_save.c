@@ -21,7 +21,7 @@
 enum {
     CLUSTERS_VERSION = 5,
     REGIONS_VERSION = 6,
-    SAVED_VERSION = 11,
+    SAVED_VERSION = 12,
     STREAMS_MANY = 512, /* more are saved in steps */
     SAVE_BYTES_PER_STEP = 128 * 1024,
 };

@@ -189,12 +189,13 @@ static void take_record(Reading *reading, const Record *record) {
         return;
     if (record->index)
         reading->summary->index = record->index;
-    reading->summary->has_capacity_level |= record->type == RECORD_LEVEL_13;
+    reading->summary->has_capacity_level |=
+        record->type >= RECORD_LEVEL_13 && record->type <= RECORD_LEVEL_14;
     if (record->type == RECORD_STREAM_PUT || record->type == RECORD_ASSIGNMENT)
         take_stream(reading, record->type, record->subject, payload);
     else if (record->type == RECORD_S3_KEY)
         (void)(key_table_apply(&reading->summary->s3_keys, record) == OK);
-    else if (record->type >= RECORD_LEVEL_11 && record->type <= RECORD_LEVEL_13)
+    else if (record->type >= RECORD_LEVEL_11 && record->type <= RECORD_LEVEL_14)
         reading->summary->has_integrity_level = true;
     else if (record->type == RECORD_TRANSFER)
         take_transfer(reading, record->subject, payload);

@@ -11,7 +11,8 @@
 enum { COMMITTED_LEVELS = OWN_LEVEL - COMMITTED_LEVEL_MIN + 1 };
 
 static const RecordType entry_types[] = {RECORD_LEVEL,    RECORD_LEVEL_9,  RECORD_LEVEL_10,
-                                         RECORD_LEVEL_11, RECORD_LEVEL_12, RECORD_LEVEL_13};
+                                         RECORD_LEVEL_11, RECORD_LEVEL_12, RECORD_LEVEL_13,
+                                         RECORD_LEVEL_14};
 static_assert(sizeof entry_types / sizeof *entry_types == COMMITTED_LEVELS,
               "a new level needs a record type, and a version of the state");
 

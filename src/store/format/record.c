@@ -58,7 +58,7 @@ bool record_type_is_known(uint8_t type) {
     return (type >= RECORD_PUBLISH && type <= RECORD_CONSUMER_RESTORE) ||
            (type >= RECORD_COUNTER_BASE && type <= RECORD_ROUND) ||
            (type >= RECORD_BATCH && type <= RECORD_SHARED) ||
-           (type >= RECORD_ASSIGNMENT && type <= RECORD_LEVEL_13) ||
+           (type >= RECORD_ASSIGNMENT && type <= RECORD_LEVEL_14) ||
            (type >= RECORD_REPLICA && type <= RECORD_MEMBER) || type == RECORD_TRANSFER ||
            type == RECORD_JUMP;
 }

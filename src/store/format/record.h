@@ -90,6 +90,7 @@ typedef enum RecordType {
     RECORD_LEVEL_11 = 57,
     RECORD_LEVEL_12 = 58,
     RECORD_LEVEL_13 = 59,
+    RECORD_LEVEL_14 = 60,
 } RecordType;
 
 /* A type that this version knows. */

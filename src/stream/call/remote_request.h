@@ -32,7 +32,8 @@ enum {
     LIMITS_LEVEL = 12,
     CAPACITY_LEVEL = 13,
     REDIS_LEVEL = 13, /* the calls of redis, and RECORD_ROUND */
-    OWN_LEVEL = CAPACITY_LEVEL,
+    SECOND_REDIS_LEVEL = 14,
+    OWN_LEVEL = SECOND_REDIS_LEVEL,
     /* From this one on, the catalog commits a level before its use (meta/cluster_level.h). */
     COMMITTED_LEVEL_MIN = REGIONS_LEVEL,
 };

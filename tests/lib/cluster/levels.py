@@ -5,7 +5,7 @@ import contextlib
 from lib.cluster.rig import ACCOUNTS, Cluster, ask
 from lib.server import until
 
-OWN_LEVEL = 13
+OWN_LEVEL = 14
 
 
 def pin(member, level, more=""):
