@@ -46,12 +46,14 @@ if get_option('optimization') in ['2', '3']
   add_project_arguments('-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=2', '-fstack-protector-strong', language: 'c')
 endif
 
-if get_option('fuzz') # a fuzzer is guided only by code that counts its branches
+if get_option('fuzz') != 'off'
+  add_project_arguments('-fno-sanitize-recover=all', language: 'c') # halves the time to compile
+endif
+if get_option('fuzz') == 'guided' # a fuzzer is guided only by code that counts its branches
   # A copy, since an absolute path would keep checkouts from sharing a compiler cache.
   configure_file(input: 'fuzz/uninstrumented.txt', output: 'uninstrumented.txt', copy: true)
   add_project_arguments(
     '-fsanitize=fuzzer-no-link',
-    '-fno-sanitize-recover=all', # which halves the time to compile
     '-fsanitize-coverage-ignorelist=uninstrumented.txt',
     language: 'c',
   )
@@ -135,6 +137,6 @@ subdir('tests/rig')
 subdir('tests/sim')
 subdir('tests/faults')
 subdir('bench')
-if get_option('fuzz')
+if get_option('fuzz') != 'off'
   subdir('fuzz')
 endif

@@ -3,19 +3,22 @@
 
   ./check                 one build, then: {basic},
                           without the slow tests, and with a tenth of the seeds
-  ./check --all           those in full, then the other steps, with more tools; CI runs this
-  ./check STEP ...        only these; "asan" includes "asan-sim" and "asan-servers", and so on
+  ./check --ci            what CI runs: those and most other steps, with more tools. Of the slow
+                          tests it has a quarter, and those whose files have changed since the
+                          last release
+  ./check --all           everything: all tests, also under ASan and TSan, from all releases, with
+                          more seeds, rounds and lives, the client projects' whole suites, promise
+                          and kubernetes
+  ./check STEP ...        only these; "asan" includes "asan-sim" and "asan-servers", and so on.
+                          With --ci or --all, they run as they do there
   ./check --changed       what can have broken since the upstream branch, or else by the last commit
-  ./check --suites        --all, with the client projects' whole suites instead of an eighth, all
-                          tests under ASan and TSan, more seeds, rounds and lives, promise and
-                          kubernetes
   ./check kubernetes      the commands of docs/operations/containers.md, in a Docker and a
                           Kubernetes of its own. It needs root and cgroups of version 1
   ./check promise         the black-box, cluster and S3 tests of the last release, or of PROMISE_OF,
                           on today's server. tests/upgrade/corrections.toml lists what may fail
-  ./check genuine         the cluster tests on nats-server; --all and --changed run the changed ones
+  ./check genuine         the cluster tests on nats-server; each --flag above runs the changed ones
   ./check search          fresh seeds of the cluster simulation, on all cores, for SEARCH_SECONDS
-                          (600) or until SEARCH_SEEDS have run. --all has sim-search instead: 300
+                          (600) or until SEARCH_SEEDS have run. --ci has sim-search instead: 300
                           seeds that change with the C code
   ./check search-lives    LIVES (6) fresh lives of a cluster. ./check search runs them too
 
@@ -42,6 +45,7 @@ from checking.kinds import Context
 from checking.steps import BASIC, STEPS
 from checking.tally import KEPT, Tally
 
+FLAGS = ("--ci", "--all", "--changed")
 SEED_MAX = 1_000_000
 PROGRESS_S = 50  # a line each minute, also when the machine is busy
 PLAIN_PLAN = """\
@@ -80,7 +84,7 @@ def run_step(context: Context, name: str) -> None:
 
 
 def run_side_by_side(context: Context, names: list[str]) -> None:
-    """Further tools are installed only after the plain steps, which must pass without them."""
+    """The steps that need no further tools begin while these are installed."""
     ended = {name: threading.Event() for name in (*names, "install")}
     has_tools = False
 
@@ -107,8 +111,6 @@ def run_side_by_side(context: Context, names: list[str]) -> None:
     for queue in servers, servers, programs:
         threading.Thread(target=work, args=(queue,), daemon=True).start()
     threading.Thread(target=compute, daemon=True).start()
-    for name in set(names) & set(BASIC):
-        ended[name].wait()
     if waiting := [name for name in names if name not in steps.NEED_NO_MORE_TOOLS]:
         has_tools = install("all")
         if not has_tools:
@@ -122,13 +124,10 @@ def choose(context: Context, words: list[str]) -> list[str]:
     names = [name for name in STEPS if name in words or name.partition("-")[0] in words]
     if "--changed" in words:
         names += changes.select(context)
-    elif "--all" in words or words == ["--suites"]:
-        left_out = steps.ON_REQUEST + (() if context.is_long else steps.ONLY_WHEN_LONG)
+    elif words in (["--ci"], ["--all"]):
+        left_out = steps.ON_REQUEST + (steps.ONLY_IN_ALL if context.is_ci else steps.ONLY_IN_CI)
         names += [name for name in STEPS if name not in left_out]
-        context.asan_parts = 1 if context.is_long else steps.ASAN_PARTS_OF_ALL
-    if "--suites" in words:
-        names = [name for name in names if name != "quick"] + ["suites"]
-    if "genuine" not in names and any(word.startswith("--") for word in words):
+    if "genuine" not in names and words and all(word in FLAGS for word in words):
         context.parts["genuine"] = changes.genuine_files(changes.files())
         names += ["genuine"] if context.parts["genuine"] else []
     return names if words else list(BASIC)
@@ -137,14 +136,14 @@ def choose(context: Context, words: list[str]) -> list[str]:
 def run_steps(tally: Tally, words: list[str], began: float) -> None:
     shutil.rmtree(KEPT, ignore_errors=True)
     seed = int(os.environ.get("CHECK_SEED") or random.randrange(1, SEED_MAX))
-    context = Context(tally, builds(tally), seed, is_long="--suites" in words)
+    context = Context(tally, builds(tally), seed, is_long="--all" in words, is_ci="--ci" in words)
+    context.unreleased = changes.unreleased() if context.is_ci else []
     context.is_quick = words in ([], ["--changed"])
     names = choose(context, words)
     say(f"CHECK_SEED={seed}", *([f"steps: {' '.join(names)}"] if words else []))
     run_side_by_side(context, names)
     tally.repeat()
-    if "--all" in words:
-        slow.write_measured(tally.test_cpu_s, BASIC)
+    slow.write_measured(tally.test_cpu_s, is_whole=words == ["--all"] and not tally.failures)
     spent = ", ".join(f"{name} {cpu_s:.0f}" for name, cpu_s in tally.cpu_s.items())
     say(f"{time.monotonic() - began:.0f} s in all, CHECK_SEED={seed}; seconds of CPU: {spent}")
 
@@ -152,16 +151,19 @@ def run_steps(tally: Tally, words: list[str], began: float) -> None:
 def main() -> int:
     words = sys.argv[1:]
     groups = {name.partition("-")[0] for name in STEPS}
-    unknown = [w for w in words if w not in (*STEPS, *groups, "--all", "--changed", "--suites")]
+    unknown = [w for w in words if w not in (*STEPS, *groups, *FLAGS)]
     if unknown:
         print((__doc__ or "").format(basic=" ".join(BASIC), steps=" ".join(STEPS)))
         if unknown[0] not in ("-h", "--help"):
             print(f"\nnot a step: {unknown[0]}", file=sys.stderr)
             return 2
         return 0
+    if len(set(words).intersection(FLAGS)) > 1:
+        print(f"give only one of {', '.join(FLAGS)}", file=sys.stderr)
+        return 2
     if not words:
         say(PLAIN_PLAN.format(steps=" ".join(BASIC)))
-    tally = Tally(allows_any_skip={"--all", "--suites"}.isdisjoint(words))
+    tally = Tally(allows_any_skip={"--ci", "--all"}.isdisjoint(words))
     began, has_ended = time.monotonic(), threading.Event()
     teller = threading.Thread(target=show_progress, args=(tally, has_ended))
     teller.start()

@@ -1,4 +1,4 @@
-# Each push and pull request runs ./check --all. Each night runs the longer checks, with fresh seeds.
+# Each push and pull request runs ./check --ci. Each night runs ./check --all, and fresh seeds.
 name: check
 on:
   push:
@@ -26,10 +26,10 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        what: ${{ fromJSON(github.event_name == 'schedule' && '["--suites", "search"]' || format('["{0}"]', inputs.what || '--all')) }}
+        what: ${{ fromJSON(github.event_name == 'schedule' && '["--all", "search"]' || format('["{0}"]', inputs.what || '--ci')) }}
     runs-on: ubuntu-24.04
     timeout-minutes: 240
-    # Tests make namespaces and mount small volumes, and --all fails if they are skipped.
+    # Tests make namespaces and mount small volumes, and --ci fails if they are skipped.
     container:
       image: debian:bookworm
       options: --privileged --init --volume /tmp --volume /dev:/dev # for new loop devices

@@ -1,5 +1,5 @@
 # A tag such as v1.2.3 builds packages, tarballs and images, and drafts a release with their checksums.
-# Nothing is published unless ./check --suites passes. Started by hand on a branch, it only builds and tries them.
+# Nothing is published unless ./check --all passes. Started by hand on a branch, it only builds and tries them.
 name: release
 on:
   push:
@@ -17,7 +17,7 @@ jobs:
   check:
     uses: ./.github/workflows/check.yml
     with:
-      what: --suites
+      what: --all
 
   build:
     strategy:

@@ -21,7 +21,7 @@ from life import volume
 from life.events import EVENTS
 from life.life import Life
 from life.plan import FIXED, SETTINGS, plan_of, spell
-from life.releases import CURRENT, STOPOVER, has
+from life.releases import CURRENT, RELEASES, STOPOVER, has, is_before
 
 
 def live(options, plan, obstacle):
@@ -80,6 +80,7 @@ def main():
     parser.add_argument("--seed", action="append", default=[], type=int, help="may be repeated")
     parser.add_argument("--lives", type=int, default=1, help="so many seeds in a row from each --seed")
     parser.add_argument("--fixed", action="store_true", help="the lives that need no seed")
+    parser.add_argument("--since", choices=RELEASES, default=RELEASES[0], help="no life begins with an older release")
     parser.add_argument("--events", type=int, default=7, help="in each life, besides the upgrade")
     parser.add_argument("--plan", action="store_true", help="print the plans, and run nothing")
     parser.add_argument("--set", action="append", default=[], type=setting, metavar="NAME=VALUE", help="instead of the seed's choice")
@@ -89,7 +90,8 @@ def main():
     parser.add_argument(INSIDE, action="store_true", help=argparse.SUPPRESS)
     options = runner.parse(parser, jobs=1)
     seeds = [first + at for first in options.seed for at in range(options.lives)]
-    plans = {f"life {seed}": plan_of(seed, options.events, dict(options.set)) for seed in seeds} | (FIXED if options.fixed else {})
+    plans = {f"life {seed}": plan_of(seed, options.events, dict(options.set), options.since) for seed in seeds}
+    plans |= {name: plan for name, plan in FIXED.items() if options.fixed and not is_before(plan.settings.release, options.since)}
     if not plans or not (options.plan or options.binary):
         parser.error("give --seed or --fixed, and --binary or --plan")
     if options.plan:

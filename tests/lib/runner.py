@@ -39,6 +39,11 @@ class Test:
     def words(self):
         return [*self.file.split("_"), *set(self.name.split())]
 
+    def source(self):
+        """Its file, from the top of the project."""
+        module = self.file if self.file.endswith("_tests") else "__main__"
+        return os.path.relpath(sys.modules[module].__file__, Path(__file__).resolve().parents[2])
+
 
 TESTS = []
 
@@ -64,7 +69,8 @@ def parse(parser, jobs):
     parser.add_argument("--limit", type=float, default=max(720, 3 * HANG_S), help="seconds after which a test counts as stuck")
     parser.add_argument("words", nargs="*", help="only tests whose names have one of them")
     parser.add_argument("--part", type=int, nargs=2, default=(0, 1), metavar=("K", "N"), help="every Nth test, from K < N on")
-    parser.add_argument("--slow", action="append", default=[], metavar="NAME", help="leave this test out, unless it shares a word with FIRST_WORDS")
+    parser.add_argument("--slow", action="append", default=[], metavar="NAME", help="leave this test out, unless it shares a word with FIRST_WORDS or CHANGED_TESTS has its file")
+    parser.add_argument("--slow-part", type=int, nargs=2, metavar=("K", "N"), help="of those tests, run every Nth, from K < N on")
     results.add_options(parser)
     return parser.parse_args()
 
@@ -76,7 +82,11 @@ def run(options, wanted=lambda test: True):
     if not options.only:
         waiting = waiting[options.part[0] :: options.part[1]]
     first = set(os.environ.get("FIRST_WORDS", "").split())
-    waiting = [test for test in waiting if test.name not in options.slow or first.intersection(test.words())]
+    changed = os.environ.get("CHANGED_TESTS", "").split()
+    slow = [test.name for test in waiting if test.name in options.slow and not options.only]
+    if options.slow_part:
+        del slow[options.slow_part[0] :: options.slow_part[1]]
+    waiting = [test for test in waiting if test.name not in slow or first.intersection(test.words()) or test.source() in changed]
     waiting.sort(key=lambda test: (-sum(word in first for word in test.words()), not test.traits.get("heavy")))
     asserts.show_values()
     gc.freeze()  # or each test's process copies the pages of all that is imported

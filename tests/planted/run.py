@@ -2,7 +2,7 @@
 """Plants faults under the code of ./check, and looks at its verdict. Most of them strike only once,
 so that a check which repeated the test would pass.
 
-  run.py --binary PATH --fuzz-build FOLDER [WORD ...]"""
+  run.py --binary PATH --replay-build FOLDER [--fuzz-build FOLDER] [WORD ...]"""
 
 import argparse
 import contextlib
@@ -20,7 +20,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 sys.path.insert(1, str(Path(__file__).resolve().parents[2] / "tools"))
-from checking import changes, command, kinds, progress, promise, steps, unchanged
+from checking import changes, command, kinds, progress, promise, slow, sources, steps, unchanged
 from checking.build import EarlierBuild, Release, builds, llvm
 from checking.tally import Tally
 from lib import runner
@@ -62,7 +62,7 @@ releases = ["0.0.0"]
 why = "It was wrong"
 s3.{name} = "{text}"
 """
-# It takes a valid HPUB, which the corpus has, and a longer subject, which it has not.
+# The corpus has a valid HPUB, but none whose subject is longer than 8 bytes.
 FAULTY_PARSER = """
 #define nats_parse sound_parse
 #include "proto/nats_parser.c"
@@ -70,7 +70,7 @@ FAULTY_PARSER = """
 NatsParse nats_parse(NatsParser *parser, char *data, size_t len, NatsOp *op, size_t *out_used);
 NatsParse nats_parse(NatsParser *parser, char *data, size_t len, NatsOp *op, size_t *out_used) {
     NatsParse parse = sound_parse(parser, data, len, op, out_used);
-    static char subject[8];
+    static char subject[SUBJECT_BYTES];
     char *volatile to = subject;
     if (parse == NATS_PARSE_OP && op->header.len)
         memcpy(to, op->subject.ptr, op->subject.len);
@@ -107,7 +107,7 @@ def test(function):
 
 
 def verdict(folder, step):
-    """The exit code and output of a ./check --all with this step, and one other test that passes."""
+    """The exit code and output of a ./check --ci with this step, and one other test that passes."""
     tally = Tally(allows_any_skip=False, kept=folder / "failed")
     tally.count("other")
     with contextlib.redirect_stdout(io.StringIO()) as output:
@@ -196,6 +196,33 @@ def a_change_selects_whole_steps_and_its_own_tests_run_first(options, folder):
 
 
 @test
+def ci_runs_each_slow_test_for_one_checksum_in_four_and_whenever_its_file_has_changed(options, folder):
+    def has_run(checksum, unreleased):
+        def step(context):
+            context.is_ci, context.unreleased = True, unreleased
+            kinds.runner(context, "step", [sys.executable, str(program)])
+
+        kinds.code_checksum = lambda: checksum
+        return verdict(folder, step)[0] == 1
+
+    program = folder / "run.py"
+    write_program(options, program, ONE_TEST.format(body="os.unlink(__file__ + '.ran'); raise ValueError"))
+    slow.LISTED = folder / "slow.txt"
+    slow.LISTED.write_text("step: planted\n")
+    assert [has_run(checksum, ["tests/other.py"]) for checksum in range(4)] == [True, False, False, False]
+    assert has_run(1, [os.path.relpath(program, ROOT)])
+
+
+@test
+def ci_analyses_a_changed_header_through_one_file(options, folder):
+    changed = ["src/base/slice.h", "src/redis/round.c", "README.md"]
+    header, source = (sources.with_includers([file], most=1) for file in changed[:2])
+    assert source == ["src/redis/round.c"] and len(header) == 1
+    assert 'slice.h"' in (ROOT / header[0]).read_text()
+    assert sources.with_includers(changed, most=1) == sorted(header + source)
+
+
+@test
 def a_wait_in_vain_fails(options, folder):
     assert_fails(verdict_of_test(options, folder, "until(lambda: False, 'a message', seconds=0)"), "waited in vain")
 
@@ -277,7 +304,7 @@ def a_seed_that_has_failed_fails_again_after_an_edit(options, folder):
             context.builds.plain = types.SimpleNamespace(folder=folder, make=lambda _: True)
             steps.sim_search(context)
 
-        steps._code_checksum = lambda: checksum
+        steps.code_checksum = lambda: checksum
         return verdict(folder, step)
 
     program = folder / "tests/sim/cluster_sim_test"
@@ -319,13 +346,15 @@ def a_file_is_analysed_again_when_a_header_of_its_header_changes(options, folder
     assert digest() != before
 
 
-def build_faulty_fuzzer(build, folder):
-    """With the flags of the real one."""
-    (folder / "parser.c").write_text(FAULTY_PARSER)
+def real_parser(build):
     entries = json.loads((build / "compile_commands.json").read_text())
-    real = next(entry for entry in entries if entry["file"].endswith("/nats_parser.c"))
-    assert b"__sancov_cntrs" in (build / real["output"]).read_bytes(), "the parser has no coverage counters"
-    words = shlex.split(real["command"])
+    return next(entry for entry in entries if entry["file"].endswith("/nats_parser.c"))
+
+
+def build_faulty_fuzzer(build, folder, subject_bytes):
+    """With the flags of the real one."""
+    (folder / "parser.c").write_text(FAULTY_PARSER.replace("SUBJECT_BYTES", str(subject_bytes)))
+    words = shlex.split(real_parser(build)["command"])
     subprocess.run([*words[: words.index("-MD")], "-c", folder / "parser.c", "-o", folder / "parser.o"], cwd=build, check=True)
     words = shlex.split(subprocess.check_output(["ninja", "-t", "commands", "-s", "fuzz/nats_parser_fuzz"], cwd=build, text=True))
     at, program = words.index("-o") + 1, folder / "nats_parser_fuzz"
@@ -334,8 +363,17 @@ def build_faulty_fuzzer(build, folder):
 
 
 @test
+def a_parser_fault_that_the_corpus_reaches_fails_in_a_replay_and_in_a_command_whose_output_is_ignored(options, folder):
+    program = build_faulty_fuzzer(options.replay_build, folder, subject_bytes=1)
+    assert_fails(verdict(folder, lambda context: steps.replay_fuzzers(context, [program])), "global-buffer-overflow")
+    words = [str(program), *map(str, (ROOT / "fuzz/corpus" / program.name).iterdir())]
+    assert_fails(verdict_of_test(options, folder, f"subprocess.run({words}, capture_output=True)"), "global-buffer-overflow")
+
+
 def a_parser_fault_fails_in_a_fuzzer_and_in_a_command_whose_output_is_ignored(options, folder):
-    program = build_faulty_fuzzer(options.fuzz_build, folder)
+    counted = (options.fuzz_build / real_parser(options.fuzz_build)["output"]).read_bytes()
+    assert b"__sancov_cntrs" in counted, "the parser has no coverage counters"
+    program = build_faulty_fuzzer(options.fuzz_build, folder, subject_bytes=8)
     assert_fails(verdict(folder, lambda context: steps.run_fuzzers(context, [program], cpu_s=120)), "global-buffer-overflow")
     words = [str(program), str(next(folder.glob("*-crash-*")))]
     assert_fails(verdict_of_test(options, folder, f"subprocess.run({words}, capture_output=True)"), "global-buffer-overflow")
@@ -362,8 +400,12 @@ def a_command_that_hangs_is_named_while_it_runs(options, folder):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--binary", required=True, type=os.path.abspath)
-    parser.add_argument("--fuzz-build", required=True, type=Path)
-    return runner.run(runner.parse(parser, jobs=3))
+    parser.add_argument("--replay-build", required=True, type=Path, help="with fuzzers that have no coverage counters")
+    parser.add_argument("--fuzz-build", type=Path, help="with guided fuzzers, for one more test")
+    options = runner.parse(parser, jobs=3)
+    if options.fuzz_build:
+        test(a_parser_fault_fails_in_a_fuzzer_and_in_a_command_whose_output_is_ignored)
+    return runner.run(options)
 
 
 if __name__ == "__main__":

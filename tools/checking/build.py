@@ -41,6 +41,7 @@ RELEASES = (
     Release("0.3.0", "527cd0160c2b9e9040d48932de987ab71125639d", 10),
     Release("0.4.0", "0b2c95ecfb4a6f04cbbe3f92db1491f0df80c781", 11),
     Release("0.5.0", "61527315df2b5b6925331dd393b64b7693d44ffa", 12),
+    Release("0.6.0", "53d7c628ab3792b972f24cadb9c19ac16a7d9f96", 13),
 )
 
 
@@ -214,6 +215,7 @@ class Builds:
     plain: Build
     release: Build
     asan: Build
+    fuzz: Build  # ASan with coverage counters
     tsan: Build
     earlier: dict[Release, EarlierBuild]
 
@@ -226,7 +228,8 @@ def builds(tally: Tally) -> Builds:
     return Builds(
         plain=PlainBuild(tally, "build-dev", (CLUSTERS,)),
         release=ReleaseBuild(tally, "build", (CLUSTERS,)),
-        asan=sanitized("build-asan", "address,undefined", "-Dfuzz=true"),
+        asan=sanitized("build-asan", "address,undefined", "-Dfuzz=replay"),
+        fuzz=sanitized("build-fuzz", "address,undefined", "-Dfuzz=guided"),
         tsan=sanitized("build-tsan", "thread"),
         earlier={release: EarlierBuild(tally, release) for release in RELEASES},
     )

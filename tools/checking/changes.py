@@ -3,8 +3,10 @@
 import re
 from pathlib import Path
 
+from checking.build import RELEASES, is_in_history
 from checking.command import ROOT, run
 from checking.kinds import Context
+from checking.sources import c_files
 from checking.steps import BASIC, STEPS
 
 OF_THE_SERVER = (*BASIC, "s3", "redis", "oracle")
@@ -33,13 +35,24 @@ RULES: dict[str, tuple[str, ...]] = {
 }
 
 
+def _since(commit: str) -> list[str]:
+    """Committed or not."""
+    listed = run(["git", "diff", "--name-only", commit]).output.split()
+    return listed + run(["git", "ls-files", "-o", "--exclude-standard"]).output.split()
+
+
 def files() -> list[str]:
-    """Since the upstream branch, committed or not; if there are none, those of the last commit."""
+    """Since the upstream branch; if there are none, those of the last commit."""
     base = run(["git", "merge-base", "HEAD", "@{upstream}"])
-    since = base.output.strip() if base.code == 0 else "HEAD"
-    listed = run(["git", "diff", "--name-only", since]).output.split()
-    listed += run(["git", "ls-files", "-o", "--exclude-standard"]).output.split()
-    return listed or run(["git", "diff", "--name-only", "HEAD~1"]).output.split()
+    return _since(base.output.strip() if base.code == 0 else "HEAD") or _since("HEAD~1")
+
+
+def unreleased() -> list[str]:
+    """Since the last release. Without its commit, any file may have changed."""
+    if is_in_history(RELEASES[-1]):
+        return _since(RELEASES[-1].commit)
+    tests = [str(path.relative_to(ROOT)) for path in ROOT.glob("tests/*/*.py")]
+    return c_files(".c", ".h") + tests
 
 
 def steps_of(changed: list[str]) -> set[str]:

@@ -14,6 +14,7 @@ from pathlib import Path
 from checking import progress, slow
 from checking.build import Build, Builds
 from checking.command import NICE_COMPUTE, CpuBudget, Done, run, say
+from checking.sources import code_checksum
 from checking.tally import Tally
 
 JOBS = os.cpu_count() or 1
@@ -26,9 +27,10 @@ class Context:
     tally: Tally
     builds: Builds
     seed: int  # of all tests that have no fixed ones
-    is_long: bool = False  # --suites: what does not fit into the hour of --all
-    is_quick: bool = False  # The slow tests and most seeds are left out.
-    asan_parts: int = 1  # one of so many parts of the tests runs under ASan
+    is_long: bool = False  # --all: more seeds, rounds and tests than a step has by itself
+    is_ci: bool = False  # --ci: of the costly tests, a part that follows from the code
+    is_quick: bool = False  # without the slow tests and most seeds
+    unreleased: list[str] = field(default_factory=list)  # --ci: files that differ from the release
     changed: list[str] = field(default_factory=list)  # files that count; empty: all
     first_words: list[str] = field(default_factory=list)  # tests that have them run first
     parts: dict[str, list[str]] = field(default_factory=dict)  # by step: files of tests that count
@@ -91,6 +93,13 @@ def _results(
         return done, [json.loads(line) for line in file]
 
 
+def _slow_options(context: Context, step: str) -> list[str]:
+    options = [f"--slow={name}" for name in slow.listed(step)]
+    if options and context.is_ci and step not in slow.WHOLE_IN_CI:
+        return [*options, "--slow-part", str(code_checksum() % slow.CI_PARTS), str(slow.CI_PARTS)]
+    return options if context.is_quick else []
+
+
 def runner(
     context: Context,
     step: str,
@@ -101,8 +110,12 @@ def runner(
     """One of tests/ that keeps what became of each test (tests/lib/results.py)."""
     tally = context.tally
     words = [*words, *(f"--file={part}" for part in context.parts.get(step, []))]
-    words += [f"--slow={name}" for name in slow.listed(step) if context.is_quick]
-    env = {**env, "FIRST_WORDS": " ".join(context.first_words)}
+    words += _slow_options(context, step)
+    env = {
+        **env,
+        "FIRST_WORDS": " ".join(context.first_words),
+        "CHANGED_TESTS": " ".join(file for file in context.unreleased if file.endswith(".py")),
+    }
 
     def reason_for(result: dict[str, str]) -> str | None:
         listed = (one for one in known if one.name == result["name"])

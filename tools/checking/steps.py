@@ -10,7 +10,6 @@ import sys
 import sysconfig
 import tempfile
 import time
-import zlib
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -19,16 +18,17 @@ from checking import promise, unchanged
 from checking.build import CACHE, LAYER, RELEASES, SANITIZE, Build, Release, is_in_history, llvm
 from checking.command import DEPS, PYTHON, ROOT, CpuBudget, run, say
 from checking.kinds import JOBS, Context, command, commands, meson, rounds, runner
+from checking.sources import c_files, code_checksum, with_includers
 
 GENUINE = str(Path(PYTHON).with_name("nats-server"))
 SHARED = Path(os.environ.get("HOLDWATER_SHARED", ROOT.parent / "shared"))
-ASAN_PARTS_OF_ALL = 8
+ASAN_PARTS_OF_CI = 8
 SEARCH_BATCH = 20
 FAILED_SEEDS = ROOT / "tests/sim/failed_seeds.txt"
 # Each seed of a cluster is a new process. Huge pages and larger malloc caches save a quarter of it.
 SIM_ENV = {"GLIBC_TUNABLES": "glibc.malloc.tcache_count=500:glibc.malloc.hugetlb=1"}
 LIFE_SEEDS = (59, 98, 37, 86, 159)  # together they have each event, and one, three and five servers
-ROLLING_FROM = RELEASES[-2:]
+ROLLING_FROM = RELEASES[-3:]
 ROUNDS_OF_A_CHANGE = 4  # of kills and flipped bits
 ASAN_SEEDS = {"whole": 150, "delivery": 150, "timed": 150, "jetstream": 150}
 ASAN_S3_FILES = "api auth bucket http listing multipart read write"
@@ -36,7 +36,7 @@ ASAN_S3_FILES = "api auth bucket http listing multipart read write"
 NOT_ANALYSED = """base/assert.h base/list.h call/api_error.h config/consumer_config.h
     config/stream_config.h sim/replica_sim_test.c sim/whole_look.c"""
 ANALYSE_BATCH = 100
-SLOW_UNDER_TSAN = ("checkpointer_test", "scrubber_test")  # only in --suites
+SLOW_UNDER_TSAN = ("checkpointer_test", "scrubber_test")  # only in --all
 # A plain ./check leaves these out. They take almost half of the unit tests' time.
 SLOW_UNIT_TESTS = """backup_race_test backup_test index_file_test large_expiry_test log_test
     stream_model_test"""
@@ -44,15 +44,6 @@ SLOW_UNIT_TESTS = """backup_race_test backup_test index_file_test large_expiry_t
 
 def tidy(context: Context) -> None:
     command(context, "tidy", "tidy.py", [sys.executable, "tools/tidy.py"])
-
-
-def c_files(*suffixes: str) -> list[str]:
-    return [
-        str(path.relative_to(ROOT))
-        for top in ("src", "fuzz", "tests")
-        for path in sorted((ROOT / top).rglob("*"))
-        if path.suffix in suffixes
-    ]
 
 
 def _only_changed(context: Context, files: list[str]) -> list[str]:
@@ -111,11 +102,10 @@ def clang_tidy() -> list[str]:
     ]
 
 
-def _with_includers(changed: list[str]) -> list[str]:
-    """The C files among them, and those that include a header of the same name as one of them."""
-    names = [f'{Path(file).name}"' for file in changed if file.endswith(".h")]
-    texts = {file: (ROOT / file).read_text() for file in c_files(".c")}
-    return [file for file in texts if file in changed or any(name in texts[file] for name in names)]
+def _files_to_analyse(context: Context) -> list[str]:
+    if context.is_ci:
+        return with_includers(context.unreleased, most=1)
+    return with_includers(context.changed) if context.changed else c_files(".c")
 
 
 def _analyse_files(context: Context, step: str, words: list[str], flags: Mapping[str, str]) -> None:
@@ -147,7 +137,7 @@ def _compile_commands(build: Build) -> dict[str, str]:
 
 def analyse(context: Context) -> None:
     """clang-tidy on the product, the tests and their headers."""
-    files = _with_includers(context.changed) if context.changed else c_files(".c")
+    files = _files_to_analyse(context)
     fuzzers = {file for file in files if file.startswith("fuzz/")}
     tests = {file for file in files if file.startswith("tests/") or file.endswith("_test.c")}
     # Tests may run a shell, scan numbers that they expect, and include the file that they mutate.
@@ -169,7 +159,7 @@ def arm64(context: Context) -> None:
     build = context.builds.plain
     if platform.machine() == "aarch64" or not build.set_up():
         return
-    wanted = set(_only_changed(context, c_files(".c")))
+    wanted = set(_files_to_analyse(context))
     by_flags: dict[tuple[str, ...], list[str]] = {}
     for file, compiler in sorted(_compile_commands(build).items()):
         if file in wanted and file.startswith("src/") and not file.endswith("_test.c"):
@@ -223,12 +213,6 @@ def _count(context: Context, usual: int, long: int) -> int:
     return long if context.is_long else usual
 
 
-def _code_checksum() -> int:
-    """Chooses seeds and tests anew after each change of the C code. The same code gets the same
-    ones, so CI finds what a developer's run finds, and a repeat hides nothing."""
-    return zlib.crc32(b"".join((ROOT / file).read_bytes() for file in c_files(".c", ".h")))
-
-
 def sim_seeds(context: Context) -> None:
     """The mutations, and in a long run more seeds than each program runs by itself."""
     build = context.builds.plain
@@ -276,7 +260,7 @@ def sim_search(context: Context) -> None:
     build = context.builds.plain
     if not build.make("tests/sim/cluster_sim_test"):
         return
-    first = _code_checksum() * 1_000_000
+    first = code_checksum() * 1_000_000
     starts = range(first, first + _count(context, 300, 10_000), SEARCH_BATCH)
     batches = [(seed, 1) for seed in _failed_seeds()] + [(start, SEARCH_BATCH) for start in starts]
     commands(context, "sim-search", _seeds(build, {"cluster": batches}), SIM_ENV)
@@ -310,8 +294,8 @@ def search(context: Context) -> None:
 
 def _server(context: Context, step: str) -> str | None:
     """The binary under test; None if it does not build."""
-    is_brief = step in (*BASIC, "genuine") or context.changed
-    return (context.builds.plain if is_brief else context.builds.release).server()
+    is_release = context.is_long and step not in (*BASIC, "genuine")
+    return (context.builds.release if is_release else context.builds.plain).server()
 
 
 def _layer(context: Context) -> str:
@@ -401,9 +385,9 @@ def kubernetes(context: Context) -> None:
 
 
 def _released(context: Context, step: str, wanted: Sequence[Release]) -> dict[Release, str]:
-    """Their servers. The tally is told of each one that is missing."""
+    """Their servers, and in CI only the last. The tally is told of each one that is missing."""
     servers = {}
-    for release in wanted:
+    for release in wanted[-1:] if context.is_ci else wanted:
         build = context.builds.earlier[release]
         if not build.is_possible():
             context.tally.skip(step, f"release {release.name}", "not in the git history")
@@ -414,7 +398,7 @@ def _released(context: Context, step: str, wanted: Sequence[Release]) -> dict[Re
 
 def releases(context: Context) -> None:
     """Builds the released servers, and says where they are."""
-    for release, server in _released(context, "releases", RELEASES[::-1]).items():
+    for release, server in _released(context, "releases", RELEASES).items():
         say(f"   {release.name}: {server}")
         context.tally.count("releases")
 
@@ -512,7 +496,8 @@ def _lives(context: Context, step: str, *which: str) -> None:
 def lives(context: Context) -> None:
     """The fixed lives of a cluster, and a few seeds."""
     seeds = () if context.changed else LIFE_SEEDS[: _count(context, 2, len(LIFE_SEEDS))]
-    _lives(context, "lives", "--fixed", *(f"--seed={seed}" for seed in seeds))
+    since = [f"--since={RELEASES[-1].name}"] if context.is_ci else []
+    _lives(context, "lives", "--fixed", *since, *(f"--seed={seed}" for seed in seeds))
 
 
 def search_lives(context: Context) -> None:
@@ -564,11 +549,16 @@ def redis_py(context: Context) -> None:
     _server_step(context, "redis-py", "tests/redis/redis_py_suite.py", "--binary")
 
 
+def _asan_parts(context: Context) -> int:
+    """One of these parts of the tests runs under ASan."""
+    return ASAN_PARTS_OF_CI if context.is_ci else 1
+
+
 def asan(context: Context) -> None:
     build = context.builds.asan
-    parts = context.asan_parts
+    parts = _asan_parts(context)
     tests = build.tests(lambda suites: "sim" not in suites)
-    names = sorted(tests)[_code_checksum() % parts :: parts]
+    names = sorted(tests)[code_checksum() % parts :: parts]
     if build.server() and build.make(*(tests[name] for name in names)):
         seeds = dict.fromkeys(("SEEDS", "STREAM_SEEDS"), str(_count(context, 300, 1500)))
         meson(context, "asan", build, names, {**SANITIZE, **seeds})
@@ -603,7 +593,7 @@ def _sanitized_servers(
     lines = (ROOT / "tests/sanitized.txt").read_text().splitlines()
     files = [f"--file={name}_tests" for name in s3_files.split()]
     redis_files = [f"--file={name}_tests" for name in ("port", "oracle", "channel", "rights")]
-    part = ["--part", str(_code_checksum() % parts), str(parts)]
+    part = ["--part", str(code_checksum() % parts), str(parts)]
 
     def listed(ending: str) -> list[str]:
         return [f"--only={line}" for line in lines if line.endswith(ending)]
@@ -620,7 +610,7 @@ def _sanitized_servers(
 
 def asan_servers(context: Context) -> None:
     build = context.builds.asan
-    _sanitized_servers(context, "asan-servers", build, ASAN_S3_FILES, context.asan_parts)
+    _sanitized_servers(context, "asan-servers", build, ASAN_S3_FILES, _asan_parts(context))
 
 
 def tsan_servers(context: Context) -> None:
@@ -643,21 +633,35 @@ def run_fuzzers(context: Context, programs: Sequence[Path], cpu_s: float) -> Non
         list(pool.map(run_one, programs))
 
 
+def replay_fuzzers(context: Context, programs: Sequence[Path]) -> None:
+    """Each runs the files of its corpus once."""
+    named = {
+        program.name: [str(program), *map(str, (ROOT / "fuzz/corpus" / program.name).iterdir())]
+        for program in programs
+    }
+    commands(context, "fuzz", named, SANITIZE)
+
+
 def fuzz(context: Context) -> None:
-    build = context.builds.asan
-    if build.make("fuzzers"):
-        sources = sorted((ROOT / "fuzz").glob("*_fuzz.c"))
-        programs = [build.folder / "fuzz" / source.stem for source in sources]
+    build = context.builds.asan if context.is_ci else context.builds.fuzz
+    if not build.make("fuzzers"):
+        return
+    sources = sorted((ROOT / "fuzz").glob("*_fuzz.c"))
+    programs = [build.folder / "fuzz" / source.stem for source in sources]
+    if context.is_ci:
+        replay_fuzzers(context, programs)
+    else:
         cpu_s = float(os.environ.get("FUZZ_SECONDS", _count(context, 1, 5)))  # for each
         run_fuzzers(context, programs, cpu_s)
 
 
 def planted(context: Context) -> None:
     """Does ./check fail when it should?"""
-    build = context.builds.asan
-    if build.make("fuzzers"):
-        words = ["tests/planted/run.py", "--fuzz-build", str(build.folder)]
-        _server_step(context, "planted", *words, "--binary")
+    builds = {"--replay-build": context.builds.asan}
+    builds |= {} if context.is_ci else {"--fuzz-build": context.builds.fuzz}
+    if all(build.make("fuzzers") for build in builds.values()):
+        words = [f"{flag}={build.folder}" for flag, build in builds.items()]
+        _server_step(context, "planted", "tests/planted/run.py", *words, "--binary")
 
 
 Step = Callable[[Context], None]
@@ -688,8 +692,9 @@ NEED_NO_MORE_TOOLS = (
     *("tidy", "sim-seeds", "sim-search", "search", "releases", "lives", "search-lives"),
     *("promise-cluster", "promise-blackbox"),
 )
-ON_REQUEST = ("genuine", "suites", "search", "search-lives")  # not part of --all
-ONLY_WHEN_LONG = (  # part of --suites
-    *("asan-sim", "tsan-servers", "redis-py", "kubernetes"),
+ON_REQUEST = ("genuine", "search", "search-lives")  # not part of --ci or --all
+ONLY_IN_CI = ("quick",)  # an eighth of "suites"
+ONLY_IN_ALL = (
+    *("suites", "asan-sim", "tsan-servers", "redis-py", "kubernetes"),
     *("promise-cluster", "promise-blackbox", "promise-s3"),
 )

@@ -17,7 +17,7 @@ REPEATS_MAX = 20
 TAIL_LINES = 150
 SUMMARY_LINES = 58  # a log that is cut to its last 60 lines has the whole summary
 
-# The skips that --all accepts, as patterns of "step: test: reason".
+# The skips that --ci and --all accept, as patterns of "step: test: reason".
 ALLOWED_SKIPS = (
     # It is about a build without Rust.
     r"(promise-)?cluster: without the engine .*: it was built with the engine",

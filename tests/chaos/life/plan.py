@@ -41,11 +41,11 @@ def choose(table, salt):
     return {name: random.Random(f"{salt} {name}").choice(values) for name, values in table.items()}
 
 
-def settings_of(seed, given):
+def settings_of(seed, given, since=RELEASES[0]):
     chosen = choose(SETTINGS, seed) | given
     chosen["replicas"] = min(chosen["replicas"], chosen["servers"])
     needs = {"clusters": chosen["servers"] > 1, "tls": chosen["tls"]}
-    able = [release for release in RELEASES if all(has(release, name) for name in needs if needs[name])]
+    able = [release for release in RELEASES[RELEASES.index(since) :] if all(has(release, name) for name in needs if needs[name])]
     return SimpleNamespace(**choose({"release": able}, seed) | chosen)
 
 
@@ -55,9 +55,9 @@ def possible_events(servers, replicas):
     return [name for name, event in EVENTS.items() if event.weight and servers >= event.servers and not left_out.get(name)]
 
 
-def plan_of(seed, length, given):
-    """given: settings that the seed shall not choose."""
-    settings = settings_of(seed, given)
+def plan_of(seed, length, given, since):
+    """given: settings that the seed shall not choose. since: the oldest release that it may choose."""
+    settings = settings_of(seed, given, since)
     steps, servers = [], settings.servers
     for at in range(length):
         names = possible_events(servers, settings.replicas)

@@ -1,7 +1,7 @@
 """The releases that can write a store first. `lives.py --release NAME=PATH` gives their servers."""
 
 CURRENT = "current"  # the server under test
-RELEASES = ("preview", "0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", CURRENT)
+RELEASES = ("preview", "0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", CURRENT)
 STOPOVER = "0.4.0"  # a rolling upgrade passes through it, if its release cannot run beside the current one
 FIRST_WITH = {
     "clusters": "0.1.0",
@@ -14,7 +14,7 @@ FIRST_WITH = {
     "backups": "0.3.0",
     "links to the current release": "0.3.0",
     "jumps": "0.4.0",
-    "redis": CURRENT,
+    "redis": "0.6.0",
 }
 
 
