@@ -19,7 +19,9 @@ static void delete_if_expired(Unit *unit, Slice subject) {
     const Key key = unit_read(unit, subject);
 
     if (key.has_expired && !key.message.is_leased)
-        unit_write(unit, subject, &(KeyMessage){.is_marker = true, .revision = key_revision(&key)});
+        unit_write(
+            unit, subject,
+            &(KeyMessage){.is_marker = true, .is_of_expiry = true, .revision = key_revision(&key)});
 }
 
 void expired_keys_delete(Round *round) {

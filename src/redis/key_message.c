@@ -4,12 +4,11 @@
 #include "io/clock.h"
 #include "proto/headers.h"
 #include "proto/redis/redis_key.h"
+#include "proto/redis/typed_value.h"
 #include "stream/consumer/consumer_stream.h"
 #include "stream/write/expired.h"
 #include "stream/write/stream_author.h"
 
-#define TYPE_HEADER     LIT("HW-Type")
-#define TREE_HEADER     LIT("HW-Tree")
 #define REVISION_HEADER LIT("HW-Revision")
 #define TTL_HEADER      LIT("Nats-TTL")
 
@@ -24,9 +23,9 @@ static void read_header(KeyMessage *key, Slice name, Slice text) {
     if (slice_equal(name, REDIS_EXPIRES_HEADER) && slice_parse_i64(text, &expires_ms) == OK &&
         expires_ms > 0)
         key->value.expires_ms = expires_ms;
-    else if (slice_equal(name, TYPE_HEADER) && !slice_equal(text, LIT("string")))
+    else if (slice_equal(name, REDIS_TYPE_HEADER) && !slice_equal(text, LIT("string")))
         key->value.type = text;
-    else if (slice_equal(name, TREE_HEADER) && slice_parse_u64(text, &key->value.tree) != OK)
+    else if (slice_equal(name, REDIS_TREE_HEADER) && slice_parse_u64(text, &key->value.tree) != OK)
         key->value.tree = 0;
     else if (slice_equal(name, REVISION_HEADER) && slice_parse_u64(text, &key->revision) != OK)
         key->revision = 0;
@@ -68,11 +67,16 @@ KeyMessage key_message_read(Stream *stream, const StoredMsg *msg) {
     return key;
 }
 
-static void write_marker(Buf *out, const StreamConfig *config) {
-    const int64_t seconds = config->subject_delete_marker_ttl_ns / NS_PER_S;
+bool bucket_keeps_each_write(const Stream *stream) {
+    return stream->config->max_msgs_per_subject != 1 || stream_is_audited(stream);
+}
+
+/* A marker that expires takes the key's history with it, as an expired value does. */
+static void write_marker(Buf *out, const Stream *stream, bool is_of_expiry) {
+    const int64_t seconds = stream->config->subject_delete_marker_ttl_ns / NS_PER_S;
 
     header_append(out, LIT(KV_OPERATION), LIT(KV_DELETE));
-    if (config->allow_msg_ttl)
+    if (stream->config->allow_msg_ttl && (is_of_expiry || !bucket_keeps_each_write(stream)))
         header_append_u64(out, TTL_HEADER, seconds > 0 ? seconds : MARKER_TTL_S);
 }
 
@@ -95,11 +99,11 @@ void key_message_write_headers(Buf *out, const Stream *stream, const KeyMessage 
     if (has_author)
         header_append(out, LIT(AUTHOR_HEADER), key->author);
     if (key->is_marker)
-        write_marker(out, stream->config);
+        write_marker(out, stream, key->is_of_expiry);
     if (value->type.len)
-        header_append(out, TYPE_HEADER, value->type);
+        header_append(out, REDIS_TYPE_HEADER, value->type);
     if (value->tree)
-        header_append_u64(out, TREE_HEADER, value->tree);
+        header_append_u64(out, REDIS_TREE_HEADER, value->tree);
     if (value->expires_ms)
         write_expiry(out, value->expires_ms, time_ns);
     if (key->revision)

@@ -16,7 +16,12 @@ typedef struct KeyMessage {
     Slice author;
     bool is_marker; /* The key is deleted. */
     bool is_leased;
+    bool is_of_expiry; /* The marker only hides a value that has expired. */
 } KeyMessage;
+
+/* The bucket has history or authors. Each write of a key is then a message, and the marker of a
+ * delete stays. */
+bool bucket_keeps_each_write(const Stream *stream);
 
 /* The result borrows from the message. One with seq 0 is a write of the round. */
 KeyMessage key_message_read(Stream *stream, const StoredMsg *msg);

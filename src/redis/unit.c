@@ -353,10 +353,7 @@ void unit_write(Unit *unit, Slice subject, const KeyMessage *key) {
     put(unit,
         &(Record){
             .subject = subject, .headers = buf_slice(&unit->headers), .payload = value->bytes},
-        key->is_marker ? DRAFT_MARKER
-        : value->tree  ? DRAFT_ONLY
-                       : DRAFT_VALUE,
-        value->expires_ms != 0);
+        key->is_marker ? DRAFT_MARKER : DRAFT_VALUE, value->expires_ms != 0);
 }
 
 void unit_write_private(Unit *unit, Slice subject, Slice bytes) {

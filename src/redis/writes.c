@@ -1,7 +1,9 @@
 #include "redis/writes.h"
 
 #include "base/bytes.h"
+#include "redis/key_message.h"
 #include "stream/index/packed.h"
+#include "stream/index/subject_chain.h"
 #include "stream/message/messages.h"
 #include "stream/write/usage.h"
 
@@ -34,11 +36,14 @@ static Draft *new_draft(const Stream *stream, const Record *message, DraftKind k
     return draft;
 }
 
-static Written *add_subject(Writes *writes, Slice subject) {
+static Written *add_written(Writes *writes, Slice subject, Written *before) {
     if (!writes->arena)
         writes->arena = arena_new_small();
     Written *written = arena_alloc(writes->arena, sizeof *written);
-    *written = (Written){.subject = arena_copy(writes->arena, subject)};
+    *written = (Written){.subject = before ? before->subject : arena_copy(writes->arena, subject),
+                         .before = before};
+    if (before)
+        before->after = written;
     map_put(&writes->by_subject, written->subject, written);
     vec_push(&writes->all, written);
     return written;
@@ -55,10 +60,10 @@ void writes_put(Writes *writes, const Stream *stream, const Record *message, Dra
 
     writes->puts++;
     draft->version = writes_last_version(writes);
-    if (written)
-        count_draft(writes, written->draft, -1);
+    if (!written || (kind < DRAFT_ONLY && bucket_keeps_each_write(stream)))
+        written = add_written(writes, message->subject, written);
     else
-        written = add_subject(writes, message->subject);
+        count_draft(writes, written->draft, -1);
     if (written->is_of_unit) {
         writes->unit_bytes -= written->draft->bytes;
         mem_free(written->draft);
@@ -82,10 +87,13 @@ void writes_keep_unit(Writes *writes) {
     writes->unit_bytes = 0;
 }
 
-static void remove_last_subject(Writes *writes) {
+static void remove_last_written(Writes *writes) {
     const Written *written = vec_pop(&writes->all);
 
-    map_remove(&writes->by_subject, written->subject);
+    if (written->before)
+        map_put(&writes->by_subject, written->subject, written->before);
+    else
+        map_remove(&writes->by_subject, written->subject);
     if (writes->counted <= writes->all.len)
         return;
     writes->counted--;
@@ -104,23 +112,47 @@ void writes_drop_unit(Writes *writes) {
         written->earlier = NULL;
         written->is_of_unit = false;
         if (!written->draft)
-            remove_last_subject(writes);
+            remove_last_written(writes);
     }
     writes->unit_bytes = 0;
+}
+
+static Revisions revisions_before(const Written *written, Stream *stream) {
+    SubjectState key;
+
+    if (written->before)
+        return written->before->left;
+    stream_subject_state(stream, written->subject, &key);
+    return (Revisions){key.count, key.count ? key.first_seq : 0, written};
+}
+
+/* Returns the bytes that the oldest one frees. */
+static uint64_t push_out_oldest(Revisions *revisions, const Stream *stream, Slice subject) {
+    const Written *oldest = revisions->oldest_written;
+
+    revisions->count--;
+    if (!revisions->oldest_seq) {
+        revisions->oldest_written = oldest->after;
+        return oldest->draft->bytes;
+    }
+    const MsgSlot *slot = msg_index_get(stream->index, revisions->oldest_seq);
+    const uint64_t bytes = stream_accounted_bytes(stream, subject.len, slot->size);
+    revisions->oldest_seq = subject_chain_next(stream->index, revisions->oldest_seq, slot);
+    return bytes;
 }
 
 /* A subject that has all its history loses its oldest message. */
 void writes_count_next(Writes *writes, Stream *stream) {
     const int64_t history = stream->config->max_msgs_per_subject;
     Written *written = writes->all.at[writes->counted];
-    SubjectState key;
+    Revisions revisions = revisions_before(written, stream);
 
-    stream_subject_state(stream, written->subject, &key);
-    if (key.count &&
-        (written->draft->kind >= DRAFT_ONLY || (history > 0 && key.count >= (uint64_t)history)))
-        written->replaced_bytes = stream_accounted_bytes(
-            stream, written->subject.len, msg_index_get(stream->index, key.first_seq)->size);
-    written->has_messages = key.count > 0;
+    written->has_messages = revisions.count > 0;
+    if (revisions.count && (written->draft->kind >= DRAFT_ONLY ||
+                            (history > 0 && revisions.count >= (uint64_t)history)))
+        written->replaced_bytes = push_out_oldest(&revisions, stream, written->subject);
+    revisions.count++;
+    written->left = revisions;
     writes->replaced_bytes += written->replaced_bytes;
     writes->replaced_messages += written->replaced_bytes > 0;
     writes->counted++;

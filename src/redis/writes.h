@@ -1,5 +1,6 @@
-/* Writes: the last message that a round has for each subject that it has changed. The writes of
- * the current unit are kept or dropped together. Zeroed, it is empty. */
+/* Writes: the messages of a round. A subject has one, its last, except that a bucket with history
+ * or authors gets each revision of a key. The writes of the current unit are kept or dropped
+ * together. Zeroed, it is empty. */
 #pragma once
 
 #include "base/arena.h"
@@ -10,7 +11,7 @@
 typedef enum DraftKind {
     DRAFT_VALUE,
     DRAFT_MARKER,
-    DRAFT_ONLY,    /* It replaces the subject's history too. */
+    DRAFT_ONLY,    /* a page, which replaces the subject's history too */
     DRAFT_REMOVAL, /* It is no message: the subject's messages just go. */
 } DraftKind;
 
@@ -22,19 +23,30 @@ typedef struct Draft {
     char text[];
 } Draft;
 
-typedef struct Written {
+typedef struct Written Written;
+
+/* The messages that a subject has after a write. */
+typedef struct Revisions {
+    uint64_t count;
+    uint64_t oldest_seq;           /* 0 if the stream has none of them yet */
+    const Written *oldest_written; /* among those of the round */
+} Revisions;
+
+struct Written {
     Slice subject;
     Draft *draft;
     Draft *earlier; /* An earlier unit wrote it, and the current unit has replaced it. */
     bool is_of_unit;
-    /* These two are set when it is counted. */
+    Written *before, *after; /* the round's other revisions of the key */
+    /* The rest is set when it is counted. */
     bool has_messages;
     uint64_t replaced_bytes; /* The stream will remove so much for it. */
-} Written;
+    Revisions left;
+};
 
 typedef struct Writes {
     Arena *arena;
-    Map by_subject;
+    Map by_subject;     /* -> the last revision */
     VEC(Written *) all; /* in the order of their first writes */
     VEC(Written *) of_unit;
     uint64_t bytes, unit_bytes; /* of the drafts */

@@ -42,6 +42,11 @@ static void collect_written(KeyWalk *walk) {
     }
     if (walk->written.len)
         qsort(walk->written.at, walk->written.len, sizeof(Slice), compare_subjects);
+    size_t kept = 0; /* A key may have several revisions. */
+    for (size_t i = 0; i < walk->written.len; i++)
+        if (!kept || !slice_equal(walk->written.at[kept - 1], walk->written.at[i]))
+            walk->written.at[kept++] = walk->written.at[i];
+    walk->written.len = kept;
     unit_count_work(walk->unit, count);
 }
 
