@@ -8,6 +8,7 @@
 #include "admin/redis/redis_url.h"
 #include "proto/redis/collection_json.h"
 #include "proto/redis/redis_key.h"
+#include "proto/redis/typed_value.h"
 #include "proto/subject.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -33,6 +34,8 @@ static void try_collections(Slice bytes, Slice head, Slice tail, Arena *arena) {
 
     for (CollectionType type = 0; type < COLLECTION_TYPES; type++)
         (void)collection_json_read(bytes, type, arena, append_element, &read, &last_id);
+    (void)typed_value_find_fault(head, tail);
+    (void)typed_value_find_fault(LIT("NATS/1.0\r\nHW-Type: hash\r\n\r\n"), bytes);
     buf_done(&json);
     buf_done(&read);
 }

@@ -22,6 +22,7 @@
 #include "proto/timefmt.h"
 #include "stream/call/change_log.h"
 #include "stream/call/restriction.h"
+#include "stream/config/private_subjects.h"
 #include "stream/config/s3_metadata.h"
 #include "stream/config/settings.h"
 #include "stream/config/versioning.h"
@@ -290,7 +291,8 @@ static ApiError check_create(ApiCall *call, StreamConfig *config, bool is_pedant
         return kept_config_is_as_created(call, existing->config, config)
                    ? API_OK
                    : api_error(JSStreamNameExistErr);
-    if (api_failed(error = read_request_check(call, NULL, config)) ||
+    if (api_failed(error = private_subjects_check(config, NULL, api_arena(call))) ||
+        api_failed(error = read_request_check(call, NULL, config)) ||
         api_failed(error = bucket_settings_check(call, config, NULL)) ||
         api_failed(error = catalog_check_limits(call, config, NULL)) ||
         api_failed(error = check_free_room(call, config, NULL)))
@@ -364,7 +366,8 @@ static ApiError check_update(ApiCall *call, StreamConfig *config, bool is_pedant
     if (!asset)
         return api_error(slice_equal(config->name, call->stream) ? JSStreamNotFoundErr
                                                                  : JSStreamMismatchErr);
-    if (api_failed(error = read_request_check(call, asset, config)) ||
+    if (api_failed(error = private_subjects_check(config, asset->config, api_arena(call))) ||
+        api_failed(error = read_request_check(call, asset, config)) ||
         api_failed(error = bucket_settings_check(call, config, asset->config)))
         return error;
     s3_metadata_note_lifted_limits(config, asset->config, jetstream_now_ns(call->js));

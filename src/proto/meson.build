@@ -41,6 +41,7 @@ proto_sources = files(
   'redis/resp_parse.c',
   'redis/resp_write.c',
   'redis/script_frame.c',
+  'redis/typed_value.c',
   'renaming.c',
   's2.c',
   'sealed_box.c',

@@ -7,7 +7,14 @@ from pathlib import Path
 
 from lib.cluster.rig import ask, store
 from lib.memory_limit import peak, set_limit
-from lib.resp.buckets import create_bucket, element, private_messages, push, until_swept
+from lib.resp.buckets import (
+    create_bucket,
+    element,
+    private_messages,
+    push,
+    restore_with,
+    until_swept,
+)
 from lib.resp.deployments import running
 from lib.server import until
 from run import test
@@ -199,18 +206,23 @@ def a_read_sees_each_change_of_a_collection_that_was_just_read(context):
 def what_NATS_clients_write_as_a_collection_is_checked(context):
     with context.start() as servers, servers.client() as client, servers.wire() as wire:
 
-        def put(key, value, kind, **headers):
+        def put(key, value, kind):
             assert "seq" in json.loads(
-                wire.request(f"$KV.redis0.{key}", value, {"HW-Type": kind, **headers}).data
+                wire.request(f"$KV.redis0.{key}", value, {"HW-Type": kind}).data
             )
 
         push(client, "tree", range(300))
         head = wire.request("$JS.API.DIRECT.GET.KV_redis0.$KV.redis0.tree")
         (record,) = servers.stream_info(subjects_filter="$HW.C.*")["state"]["subjects"]
-        put("copy", head.data, "list", **{"HW-Tree": record.rpartition(".")[2]})
-        put("cut", '["a"', "list")
-        put("empty", "[]", "list")
-        put("numbers", "[1]", "list")
+        copied = {"HW-Type": "list", "HW-Tree": record.rpartition(".")[2]}
+        bad = {"cut": b'["a"', "empty": b"[]", "numbers": b"[1]"}
+        restore_with(
+            servers,
+            [
+                ("$KV.redis0.copy", copied, head.data),
+                *((f"$KV.redis0.{key}", {"HW-Type": "list"}, data) for key, data in bad.items()),
+            ],
+        )
         for key in "copy", "cut", "empty", "numbers":
             assert "DEL removes it" in client.call("RPUSH", key, "x").text
             assert client.call("DEL", key) == 1
@@ -269,7 +281,8 @@ def a_key_cannot_claim_the_pages_of_another(context):
         tree, numbers = head_of(wire, "secret")
         numbers[key_hash] = head_of(wire, "mine")[1][key_hash]
         forged = json.dumps({"length": 300, "tree": base64.b64encode(b"".join(numbers)).decode()})
-        wire.request("$KV.redis0.mine", forged, {"HW-Type": "list", "HW-Tree": tree})
+        headers = {"HW-Type": "list", "HW-Tree": tree}
+        restore_with(servers, [("$KV.redis0.mine", headers, forged.encode())])
 
         answer = wire.api("HW.ELEMENTS.KV_redis0", {"subject": "$KV.redis0.mine"})
         assert "elements" not in answer and "damaged" in answer["error"]["description"]

@@ -145,6 +145,8 @@ typedef struct Reading {
     bool (*each)(void *cookie, const Element *element);
     void *cookie;
     Buf decoded, fields;
+    size_t count;
+    EntryId id, last_id; /* of a stream: that of the entry before, and the highest that it allows */
 } Reading;
 
 static bool begins_with(Slice json, char first) {
@@ -211,6 +213,16 @@ static bool read_pair(Reading *reading, Slice json, Element *element) {
     return read_string(reading, second, &score) && redis_double_parse(score, &element->score);
 }
 
+static bool take(Reading *reading, const Element *element) {
+    if (reading->type == COLLECTION_STREAM &&
+        (entry_id_compare(element->id, reading->last_id) > 0 ||
+         (reading->count && entry_id_compare(element->id, reading->id) <= 0)))
+        return false;
+    reading->id = element->id;
+    reading->count++;
+    return reading->each(reading->cookie, element);
+}
+
 static bool read_array(Reading *reading, Slice json) {
     Slice item;
 
@@ -222,7 +234,7 @@ static bool read_array(Reading *reading, Slice json) {
             reading->type == COLLECTION_LIST  ? read_text(reading, item, &element.value)
             : reading->type == COLLECTION_SET ? read_text(reading, item, &element.name)
                                               : read_pair(reading, item, &element);
-        if (!is_read || !reading->each(reading->cookie, &element))
+        if (!is_read || !take(reading, &element))
             return false;
     }
     return true;
@@ -233,19 +245,19 @@ static bool read_object(Reading *reading, Slice json) {
 
     for (size_t at = 0; json_next_member(json, &at, &name, &value);) {
         Element element = {.name = unescape(reading, name)};
-        if (!read_text(reading, value, &element.value) || !reading->each(reading->cookie, &element))
+        if (!read_text(reading, value, &element.value) || !take(reading, &element))
             return false;
     }
     return true;
 }
 
-static bool read_collection(Reading *reading, Slice json, EntryId *out_last_id) {
+static bool read_collection(Reading *reading, Slice json) {
     if (reading->type == COLLECTION_STREAM)
         return begins_with(json, '{') &&
-               read_id(reading, json_member(json, LIT("last_id")), out_last_id) &&
+               read_id(reading, json_member(json, LIT("last_id")), &reading->last_id) &&
                read_array(reading, json_member(json, LIT("entries")));
-    return reading->type == COLLECTION_HASH && begins_with(json, '{') ? read_object(reading, json)
-                                                                      : read_array(reading, json);
+    const bool is_object = reading->type == COLLECTION_HASH && begins_with(json, '{');
+    return (is_object ? read_object(reading, json) : read_array(reading, json)) && reading->count;
 }
 
 bool collection_json_read(Slice json, CollectionType type, Arena *arena,
@@ -256,7 +268,9 @@ bool collection_json_read(Slice json, CollectionType type, Arena *arena,
 
     json = slice_trim(json);
     const bool is_read = json_check(json, &end, false, &reading.decoded) == OK && end == json.len &&
-                         read_collection(&reading, json, out_last_id);
+                         read_collection(&reading, json);
+    if (is_read && type == COLLECTION_STREAM)
+        *out_last_id = reading.last_id;
     buf_done(&reading.decoded);
     buf_done(&reading.fields);
     return is_read;

@@ -57,7 +57,8 @@ void collection_json_write(Buf *out, CollectionType type, const Element *element
 void collection_json_write_pairs(Buf *out, const Element *elements, size_t count);
 
 /* This calls each for the elements, which borrow from json and from arena. False means that json is
- * no such collection, or that each has returned false. It checks neither order nor duplicates. */
+ * no such collection, or that each has returned false. Only a stream may be empty, and its ids rise
+ * up to last_id. Duplicates pass. */
 bool collection_json_read(Slice json, CollectionType type, Arena *arena,
                           bool (*each)(void *cookie, const Element *element), void *cookie,
                           EntryId *out_last_id);

@@ -266,19 +266,13 @@ bool collection_load_element(Collection *collection, const Element *element) {
 
     if (!begin(collection))
         return false;
-    if (collection->type == COLLECTION_STREAM &&
-        entry_id_compare(element->id, collection->last_id) > 0)
-        return false;
-    if (collection->has_names)
-        add(collection, element);
-    else if (collection->type == COLLECTION_LIST || collection->type == COLLECTION_HASH || !len ||
-             (tree_at(&collection->order, len - 1, &last, &value) &&
-              slice_compare(last, order_key(collection, element)) < 0))
+    if (!collection->has_names && (!collection_type_has_names(collection->type) ||
+                                   collection->type == COLLECTION_HASH || !len ||
+                                   (tree_at(&collection->order, len - 1, &last, &value) &&
+                                    slice_compare(last, order_key(collection, element)) < 0)))
         append(collection, element);
-    else if (collection->type != COLLECTION_STREAM)
-        add(collection, element);
     else
-        return false;
+        add(collection, element);
     return true;
 }
 

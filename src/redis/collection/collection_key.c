@@ -8,7 +8,7 @@ static uint64_t hash_of_key(Slice key) {
     return (uint32_t)hash_checksum(key.len ? key.ptr : "", key.len);
 }
 
-/* NATS clients can write any value. */
+/* Earlier releases took any value from NATS clients, and sources and restores still do. */
 static void fail_as_damaged(Unit *unit) {
     unit_fail(unit, "ERR the key's value is not what its header HW-Type says; DEL removes it");
 }
@@ -42,8 +42,7 @@ static bool load_json(Collection *collection, Slice json) {
     if (json.len > 2 * (size_t)COLLECTION_SMALL_BYTES_MAX)
         collection_index(collection);
     return collection_json_read(json, collection->type, arena, load_element, collection,
-                                &collection->last_id) &&
-           (collection_len(collection) || collection->type == COLLECTION_STREAM);
+                                &collection->last_id);
 }
 
 /* A NATS client can name any tree in its value, but only the server writes the record. The record

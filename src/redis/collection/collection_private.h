@@ -38,7 +38,7 @@ static inline bool collection_type_has_names(CollectionType type) {
     return type == COLLECTION_HASH || type == COLLECTION_SET || type == COLLECTION_ZSET;
 }
 
-/* This adds an element of the key's JSON. False means that it is out of order in a stream. */
+/* This adds an element of the key's JSON. False means that the unit has failed. */
 bool collection_load_element(Collection *collection, const Element *element);
 /* This builds the names if the type has any. */
 void collection_index(Collection *collection);

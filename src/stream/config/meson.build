@@ -13,6 +13,7 @@ jetstream_sources += files(
   'lifecycle_rules.c',
   'pattern_clash.c',
   'priority_groups.c',
+  'private_subjects.c',
   'read_replicas.c',
   's3_metadata.c',
   'schedule.c',

@@ -7,6 +7,7 @@
 #include "proto/subject.h"
 #include "store/format/delete_flag.h"
 #include "stream/call/misspelt_headers.h"
+#include "stream/call/put_guard.h"
 #include "stream/write/entry_blocks.h"
 #include "stream/write/expected_search.h"
 #include "stream/write/expiry/overdue_write.h"
@@ -66,14 +67,14 @@ static ApiError check_header_names(Arena *texts, const Message *message) {
 
 ApiError stream_check_alone(const Stream *stream, const Message *message) {
     const unsigned code = check_alone(stream, message->subject, message->headers, message->payload);
-    if (!code && message->headers.len) {
-        const ApiError error = check_header_names(stream->group.home->turn, message);
-        if (api_failed(error))
-            return error;
-    }
-    if (!code && stream_is_versioned(stream))
-        return version_guard_check(stream, message);
-    return alone_error(stream->group.home->turn, code);
+    ApiError error = alone_error(stream->group.home->turn, code);
+    if (!api_failed(error) && message->headers.len)
+        error = check_header_names(stream->group.home->turn, message);
+    if (!api_failed(error) && stream_is_versioned(stream))
+        error = version_guard_check(stream, message);
+    return api_failed(error)
+               ? error
+               : put_guard_check(stream_name(stream), message, stream->group.home->turn);
 }
 
 /* ---- what headers expect ---- */

@@ -1,5 +1,6 @@
 #include "stream/write/batch/txn_decide.h"
 
+#include "stream/call/put_guard.h"
 #include "stream/message/stream_subjects.h"
 #include "stream/write/batch/stream_batch.h"
 #include "stream/write/object/version_guard.h"
@@ -73,7 +74,11 @@ ApiError txn_draft_member(Stream *stream, const TxnOp *op, const AuthorText *aut
     if (out_member->subject.len > UINT16_MAX || record_bytes(out_member) > RECORD_BYTES_MAX)
         return api_error_with(stream->group.home->turn, JSStreamStoreFailedF,
                               LIT("message too large"));
-    return !op->has_any_subject && stream_is_versioned(stream)
-               ? version_guard_check(stream, &message)
-               : API_OK;
+    if (op->has_any_subject)
+        return API_OK;
+    const ApiError error =
+        stream_is_versioned(stream) ? version_guard_check(stream, &message) : API_OK;
+    return api_failed(error)
+               ? error
+               : put_guard_check(stream_name(stream), &message, stream->group.home->turn);
 }

@@ -303,8 +303,13 @@ static void a_sweep_finds_what_an_old_rename_has_left(void **state) {
 static void pinned_chunks_and_open_uploads_outlast_the_sweep(void **state) {
     (void)state;
 #define ID "0123456789abcdef0123456789abcdef"
-    Stream *stream = world_stream("{\"name\":\"OBJ_b\",\"subjects\":[\"$O.b.>\",\"$HW.U.>\"]}");
-    put(stream, "$HW.U." ID, "");
+    Stream *stream = world_stream("{\"name\":\"OBJ_b\",\"subjects\":[\"$O.b.>\"]}");
+    stream_submit(stream,
+                  &(Record){.type = RECORD_PUBLISH,
+                            .time_ns = stream_clock(stream),
+                            .subject = LIT("$HW.U." ID)},
+                  &(ProposalContext){.kind = PROPOSED_PUBLISH});
+    world_flush(stream);
     put(stream, "$O.b.C." ID, "x");
     put(stream, "$O.b.C." ID "c", "x");
     put(stream, "$O.b.C.read", "x");
