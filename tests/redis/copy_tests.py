@@ -12,10 +12,10 @@ from lib.cluster.commands import leafnodes
 from lib.cluster.failover import until_copied
 from lib.cluster.replicas import lead_from
 from lib.cluster.rig import ask
+from lib.resp.buckets import push
 from lib.resp.deployments import ACCOUNTS, PASSWORD, USER
 from lib.resp.production import CACHE, production
 from lib.resp.samples import TYPES, contents, fill, go_on
-from lib.resp.wire import Error
 from lib.server import free_port, until
 from run import test
 
@@ -207,27 +207,83 @@ def a_forced_failover_continues_the_collections_from_their_read_replica(context)
 
 
 @test(servers=(1,))
-def a_mirror_and_a_source_do_no_harm(context):
+def a_promoted_mirror_has_the_collections(context):
     with context.start() as servers, servers.client() as client, servers.wire() as wire:
         fill(client)
-        create(servers, "redis1", subjects=[], mirror={"name": "KV_redis0"})
-        transform = {"src": "$KV.redis0.>", "dest": "$KV.redis2.of.>"}
-        create(
-            servers, "redis2", sources=[{"name": "KV_redis0", "subject_transforms": [transform]}]
-        )
-        with servers.client(db=2) as sourced:
-            sourced.ok("SET", "own", "v")
-            wanted = go_on(client)
-            last = servers.stream_info()["state"]["last_seq"]
-            until(lambda: servers.stream_info("redis1")["state"]["last_seq"] == last, "the mirror")
-            until(lambda: sourced.call("EXISTS", "of:new"), "the source")
-            assert sourced.call("LRANGE", "of:small:list", 0, -1) == wanted["small:list"][2]
-            assert isinstance(sourced.call("LRANGE", "of:large:list", 0, -1), Error)
-        with servers.client(db=1) as mirrored:
-            assert isinstance(mirrored.call("LRANGE", "large:list", 0, -1), Error)
-        for name in "KV_redis1", "KV_redis2":
-            ask(wire, f"STREAM.DELETE.{name}")
+        ask(wire, "STREAM.CREATE.COPY", {"name": "COPY", "mirror": {"name": "KV_redis0"}})
+        wanted = go_on(client)
+        last = servers.stream_info()["state"]["last_seq"]
+        ask(wire, "STREAM.INFO.COPY", wanted=lambda info: info["state"]["last_seq"] == last)
+        ask(wire, "STREAM.UPDATE.COPY", {"name": "COPY"})
+        ask(wire, "STREAM.DELETE.KV_redis0")
+        create(servers, subjects=[], mirror={"name": "COPY"})
+        until(lambda: servers.stream_info()["state"]["last_seq"] == last, "the mirror")
+        assert "mirror" in client.call("LRANGE", "large:list", 0, -1).text
+        ask(wire, "STREAM.UPDATE.KV_redis0", kv_config("redis0", allow_msg_ttl=True))
         assert_whole(servers, wanted)
+
+
+def copy_error(wire, name):
+    info = ask(wire, f"STREAM.INFO.{name}")
+    return (info.get("mirror") or info["sources"][0]).get("error", {}).get("description", "")
+
+
+def copied_subjects(wire, name):
+    return ask(wire, f"STREAM.INFO.{name}", {"subjects_filter": ">"})["state"].get("subjects", {})
+
+
+@test()
+def a_copy_that_would_lack_the_elements_of_a_collection_stops_and_says_why(context):
+    origin = {"name": "KV_redis0"}
+    renamed = origin | {"subject_transforms": [{"src": "$KV.redis0.>", "dest": "$KV.redis1.>"}]}
+    copies = {
+        "KV_redis1": kv_config("redis1", sources=[renamed]),
+        "KV_redis2": kv_config("redis2", sources=[origin], allow_msg_ttl=True),
+        "FILTERED": {"sources": [origin | {"filter_subject": "$KV.redis0.>"}]},
+        "RENAMED": {"mirror": renamed},
+        "LATE": {"mirror": origin | {"opt_start_seq": 2}},
+        "MAPPED": {"mirror": origin, "subject_transform": {"src": ">", "dest": "copy.>"}},
+    }
+    with context.start() as servers, servers.client() as client, servers.wire() as wire:
+        assert client.pipeline([("SET", "first", 1), ("RPUSH", "queue", "small")]) == ["OK", 1]
+        others = {"sources": [origin | {"filter_subject": "$KV.redis0.later"}]}
+        for name, config in (copies | {"OTHERS": others, "ALL": {"sources": [origin]}}).items():
+            ask(
+                wire, f"STREAM.CREATE.{name}", config | {"name": name, "num_replicas": len(servers)}
+            )
+        with servers.client(db=1) as copy, servers.client(db=2) as beside:
+            fill(beside)
+            own = contents(beside)
+            until(lambda: copy.call("LRANGE", "queue", 0, -1) == [b"small"], "the source")
+
+            push(client, "queue", range(3000))
+            for key in range(10):
+                push(client, f"more:{key}", range(100))
+            client.ok("SET", "later", "v")
+            for name in copies:
+                why = until(lambda name=name: copy_error(wire, name), f"the error of {name}")
+                assert "$KV.redis0.queue is a large Redis collection" in why, name
+                assert not [one for one in copied_subjects(wire, name) if "later" in one], name
+            assert copy.call("LRANGE", "queue", 0, -1) == [b"small"]
+            assert any("stopped before a large Redis" in one.log_text() for one in servers.cluster)
+            until(
+                lambda: (
+                    "KV_redis1 has stopped copying" in str(servers[0].get("/clusterz")["findings"])
+                ),
+                "the finding",
+            )
+            for name in "OTHERS", "ALL":
+                until(lambda name=name: "$KV.redis0.later" in copied_subjects(wire, name), name)
+                assert not copy_error(wire, name)
+            assert copied_subjects(wire, "ALL").keys() >= copied_subjects(wire, "KV_redis0").keys()
+
+            assert client.call("DEL", "queue", *(f"more:{key}" for key in range(10))) == 11
+            for name in copies:
+                until(
+                    lambda name=name: not copy_error(wire, name), f"the end of the error of {name}"
+                )
+            until(lambda: contents(copy) == contents(client), "the rest")
+            assert contents(beside) == own, "the pages of the origin replace none"
 
 
 @test(servers=(1,))

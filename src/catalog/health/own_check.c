@@ -79,6 +79,14 @@ static void add_stopped_mirror(OwnCheck *check, const Stream *stream) {
                  findings_format_word(&check->findings, stream_name(stream))));
 }
 
+static void add_refused_source(OwnCheck *check, const Stream *stream, Slice why) {
+    own_check_add(check, FINDING_MIRROR_STOPPED,
+                  OWN_TEXT(check, "stream %.*s > %.*s has stopped copying, as %.*s",
+                           SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
+                           SLICE_ARG(why)),
+                  LIT(SOURCE_COLLECTION_REMEDY));
+}
+
 static void add_stuck_consumer(void *cookie, const ConsumerProgress *progress) {
     OwnCheck *check = cookie;
     const FindingKind kind =
@@ -116,6 +124,9 @@ static void check_streams(OwnCheck *check, const JetStream *js) {
         own_check_stream_limits(check, stream);
         if (sources_has_stopped_mirror(stream))
             add_stopped_mirror(check, stream);
+        const Slice refusal = sources_find_refusal(stream);
+        if (refusal.len)
+            add_refused_source(check, stream, refusal);
     }
 }
 

@@ -6,6 +6,7 @@ jetstream_sources += files(
   'source.c',
   'source_apply.c',
   'source_change.c',
+  'source_collections.c',
   'source_history.c',
   'source_link.c',
   'source_message.c',

@@ -154,6 +154,8 @@ static void write_state(const SourceOrigin *source, const SourceConfig *config, 
         write_transforms(config, out);
     if (source_has_diverged(source))
         write_error(source_diverged_error(source), out);
+    else if (source->refusal.len)
+        write_error(source_refusal_error(source), out);
     else if (source->error.len)
         write_error((ApiError){.http = source->error_http,
                                .code = source->error_code,

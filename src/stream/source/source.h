@@ -38,6 +38,11 @@ void sources_free(Sources *sources);
 void sources_info_write(Buf *out, Stream *stream);
 /* The stream is a mirror whose origin no longer has the history that it copied. */
 bool sources_has_stopped_mirror(const Stream *stream);
+/* Why its mirror or one of its sources has stopped before a large Redis collection; or empty. */
+Slice sources_find_refusal(const Stream *stream);
+#define SOURCE_COLLECTION_REMEDY                                                                   \
+    "Copy that bucket by a mirror without filter, transform or start, or leave the key out by a "  \
+    "filter, or purge the key."
 
 /* An entry of a mirror or source is applied, or was refused. */
 void source_apply(Stream *stream, const Entry *applied);

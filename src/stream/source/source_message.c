@@ -4,6 +4,7 @@
 #include "journal/store_space.h"
 #include "proto/headers.h"
 #include "proto/subject.h"
+#include "store/format/private_subject.h"
 #include "stream/call/restriction.h"
 #include "stream/consumer/touch_feed.h"
 #include "stream/source/mirror_direct.h"
@@ -226,6 +227,10 @@ static void append(SourceOrigin *source, const Message *message, const Delivered
                     .subject = source_make_subject(source, message->subject),
                     .headers = make_headers(source, message, delivered->sseq),
                     .payload = message->payload};
+    if (!source->is_mirror && stream_is_bucket(stream) && subject_is_private(draft.subject)) {
+        draft.flags |= SOURCE_NOTHING; /* a page of the origin would replace one of the bucket's */
+        draft.headers = draft.payload = (Slice){0};
+    }
     if (!source->is_mirror && stream_wants_author(stream, draft.subject))
         name_origin_as_author(source, &draft);
     if (source->next_touch.seq == delivered->sseq)
@@ -327,6 +332,10 @@ static void on_data(SourceOrigin *source, const Message *message) {
         source_origin_restart(source);
         return;
     }
+    if (source_refuses_collection(source, message))
+        return;
+    if (source->lag == 0)
+        buf_done(&source->refusal);
     if (source->is_mirror)
         mirror_direct_note_lag(source_stream(source), source->lag);
     append(source, message, &delivered);
@@ -384,6 +393,7 @@ static void on_heartbeat(SourceOrigin *source, const Message *message) {
     }
     if (!header_get(message->headers, LIT("Nats-Consumer-Stalled"), &text)) {
         end_stall(source);
+        buf_done(&source->refusal);
     } else if (subject_is_literal(text) && !source->flow.reply.len) {
         count_stall(source, text);
         on_question(source, text);

@@ -230,6 +230,7 @@ void source_origin_free(SourceOrigin *source) {
     buf_done(&source->consumer);
     buf_done(&source->flow.reply);
     buf_done(&source->error);
+    buf_done(&source->refusal);
     mem_free(source);
 }
 

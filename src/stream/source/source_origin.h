@@ -108,6 +108,7 @@ struct SourceOrigin {
     SourceLink *link; /* NULL: none was found so far, or it needs none */
     uint16_t error_http, error_code;
     Buf error;               /* text; empty = none */
+    Buf refusal;             /* why it has stopped, until it has caught up; empty = it has not */
     SourceOrigin *twin;      /* the next one with its key: they differ in their consumers */
     SourceOrigin *last_twin; /* of the first one with a key; may be itself */
 };
@@ -197,6 +198,13 @@ bool source_contradicts_copies(const SourceOrigin *source, uint64_t seq, int64_t
 /* For a consumer's deliveries up to its first new message. False: it is not to be copied, and the
  * source may have given the consumer up. */
 bool source_check_delivery(SourceOrigin *source, uint64_t seq, int64_t time_ns);
+
+/* source_collections.c */
+/* True: the copy of the origin's message would not be whole, so the source asks for it again later.
+ */
+bool source_refuses_collection(SourceOrigin *source, const Message *message);
+/* For the stream's info, while SourceOrigin.refusal is set. */
+ApiError source_refusal_error(const SourceOrigin *source);
 
 /* source_link.c */
 /* The source has an API of its own. True means that somebody is there to be asked who was not
