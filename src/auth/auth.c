@@ -5,6 +5,7 @@
 #include "auth/jwt_user.h"
 #include "auth/nonce.h"
 #include "auth/secret.h"
+#include "auth/user_names.h"
 #include "base/map.h"
 #include "io/clock.h"
 #include "proto/creds.h"
@@ -205,6 +206,11 @@ static const AuthUser *find_claimed(const Credentials *credentials, const AuthCl
         claim->token.len == 0)
         return login->no_auth_user;
     return has_own(login) ? &login->own : NULL;
+}
+
+bool auth_has_user(const Credentials *credentials, AuthConnection way, Slice name) {
+    const AuthUser *user = find_claimed(credentials, &(AuthClaim){.user = name, .way = way});
+    return user && slice_equal(user->name, name);
 }
 
 AuthClaim auth_with_defaults(const Credentials *credentials, const AuthClaim *claim) {

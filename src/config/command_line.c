@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "base/near_name.h"
 #include "cli/help.h"
+#include "config/example.h"
 #include "config/options.h"
 #include "config/version.h"
 #include "proto/conf_password.h"
@@ -105,7 +106,10 @@ static void fail_unknown(Slice name, Buf *error) {
             near_name_try(&near, one);
     }
     buf_printf(error, "flag provided but not defined: -%.*s", SLICE_ARG(name));
-    near_name_write(&near, "--", error);
+    if (near_name_is_among(name, REDIS_PASSWORD_NAMES))
+        buf_append_lit(error, REDIS_PASSWORD_HINT " in the configuration file");
+    else
+        near_name_write(&near, "--", error);
 }
 
 static bool takes_no_value(const Flag *flag) {

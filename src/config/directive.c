@@ -69,6 +69,12 @@ static const char *block_of(Slice name) {
     return NULL;
 }
 
+static bool is_redis_password(const ConfValue *at, DirectiveTable table) {
+    return near_name_is_among(at->key, REDIS_PASSWORD_NAMES) ||
+           (table.rows == options_redis_table().rows &&
+            near_name_is_among(at->key, "pass password token auth secret"));
+}
+
 /* at has a key that table lacks. */
 static void reader_fail_unknown(OptionsReader *reader, const ConfValue *at, DirectiveTable table) {
     NearName near = near_name_of(at->key);
@@ -76,6 +82,10 @@ static void reader_fail_unknown(OptionsReader *reader, const ConfValue *at, Dire
 
     if (at->was_used)
         return;
+    if (is_redis_password(at, table)) {
+        reader_fail(reader, at, "unknown field \"%.*s\"" REDIS_PASSWORD_HINT, SLICE_ARG(at->key));
+        return;
+    }
     for (size_t i = 0; i < table.count; i++) {
         Slice names = slice_of_text(table.rows[i].names), one;
         while (slice_cut(&names, '|', &one))

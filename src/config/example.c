@@ -23,6 +23,7 @@ static const struct {
     {"s3", BLOCK, "{ port: 9000 }"},
     {"backup", BLOCK, "{ to: \"/var/backups/holdwater\" }"},
     {"buckets", LIST, "[photos, { name: config, kind: kv }]"},
+    {"authorization", BLOCK, "{ user: app, password: $PASSWORD }"},
     {"monitor_auth", BLOCK, "{ token: $MONITOR_TOKEN }"},
     {"remotes", LIST, "[{ url: \"nats://hub:7422\" }]"},
     {"users", LIST, "[{ user: app, password: $APP_PASSWORD }]"},

@@ -17,7 +17,9 @@ void read_listener_login(OptionsReader *reader, const ConfValue *value, void *ta
     directives_read(reader, DIRECTIVE_TABLE(login_rows), value, target);
     if (reader->errors->len == errors_before && login->password.len && !login->user.len &&
         !login->token.len)
-        reader_fail(reader, value, "a password without a user would let everybody in");
+        reader_fail(reader, value,
+                    "a password without a user would let everybody in: add a user, or write token "
+                    "in place of password");
 }
 
 Status options_check_listener_login(const Options *options, const ListenerLogin *login,
@@ -44,7 +46,10 @@ Status options_check_listener_login(const Options *options, const ListenerLogin 
 static void note_lone_password(Options *options, const char *block, Slice user, Slice password) {
     if (password.len > 0 && user.len == 0)
         buf_printf(&options->oddities,
-                   "%s has a password but no user: nobody is asked for that password\n", block);
+                   "%s has a password but no user: nobody is asked for that password%s\n", block,
+                   strcmp(block, "authorization") == 0
+                       ? ". Add a user, or write token in place of password"
+                       : "");
 }
 
 /* Servers prove that they know the hash, so that the password is never sent. */

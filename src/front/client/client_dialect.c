@@ -1,5 +1,8 @@
-/* The functions of client.h that only a dialect calls. */
+/* The functions of client.h and client_logins.h that only a dialect calls. */
+#include "auth/user_names.h"
+#include "front/client/client_logins.h"
 #include "front/client/client_private.h"
+#include "front/client/key/key_login.h"
 #include "proto/json_members.h"
 #include "proto/subject.h"
 
@@ -29,6 +32,23 @@ Account *client_account(const Client *client) {
 
 uint64_t client_payload_max(const Client *client) {
     return client->payload_max;
+}
+
+Slice client_host(const Client *client) {
+    return client_ip(client);
+}
+
+bool client_needs_login(const Client *client) {
+    return auth_is_required(client->clients->credentials, client_way(client));
+}
+
+bool client_listener_has_user(const Client *client, Slice name) {
+    return auth_has_user(client->clients->credentials, client_way(client), name);
+}
+
+bool client_may_name_login(const Client *client, Slice name) {
+    return client_listener_has_user(client, name) || key_login_is_claimed(client->clients, name) ||
+           auth_has_callout(client->clients->credentials);
 }
 
 static bool looks_like_jwt(Slice text) {

@@ -1,9 +1,13 @@
 /* AUTH, HELLO and RESET. The client listener judges a login, perhaps after a while. Nothing is read
  * meanwhile, and the call is empty. */
+#include "front/client/client_logins.h"
 #include "front/redis/redis_channels.h"
 
 /* The connection is closed at so many wrong passwords. */
 enum { FAILURES_MAX = 10 };
+
+/* Redis's name for the user of a password that comes alone. */
+#define DEFAULT_USER LIT("default")
 
 static void write_hello(const RedisConnection *connection, RespOut out) {
     resp_write_map(out, 7);
@@ -62,25 +66,44 @@ bool redis_on_refusal(RedisConnection *connection) {
     return ++connection->login.failures < FAILURES_MAX;
 }
 
-static void log_in(RedisConnection *connection, RedisLoginKind kind, Slice user, Slice password) {
-    const size_t colon = slice_find(password, ':');
-    Slice token = {0};
+typedef struct Claim {
+    Slice user, password, token;
+} Claim;
 
-    if (slice_equal(user, LIT("default")))
-        user = (Slice){0};
-    if (user.len == 0 && colon > 0 && colon < password.len) { /* It may still be a token. */
-        token = password;
-        user = slice_first(token, colon);
-        password = slice_from_at(token, colon + 1);
-    }
+/* The password of the default user may be "user:password", or a token. */
+static Claim claim_of(const Client *client, Slice user, Slice password) {
+    const size_t colon = slice_find(password, ':');
+    const Slice name = slice_first(password, colon);
+    const bool has_name = colon > 0 && colon < password.len;
+
+    if (user.len && !slice_equal(user, DEFAULT_USER))
+        return (Claim){user, password};
+    if ((user.len || password.len) && client_listener_has_user(client, DEFAULT_USER) &&
+        !(has_name && client_may_name_login(client, name)))
+        return (Claim){DEFAULT_USER, password};
+    return has_name ? (Claim){name, slice_from_at(password, colon + 1), password}
+                    : (Claim){.password = password};
+}
+
+/* The listener would let the client in, and look at no password. */
+static bool is_unchecked(const Client *client, Claim claim) {
+    return !client_needs_login(client) &&
+           !(claim.user.len && client_may_name_login(client, claim.user));
+}
+
+/* As in Redis, a default user without a password takes any. */
+static void log_in(RedisConnection *connection, RedisLoginKind kind, Slice user, Slice password) {
+    const Claim claim = claim_of(connection->client, user, password);
+
     connection->login.kind = kind;
     connection->dialect.login_ns = connection->conn->home->now_ns;
-    if (user.len + password.len > RESP_STRANGER_BYTES_MAX) {
+    if (claim.user.len + claim.password.len > RESP_STRANGER_BYTES_MAX ||
+        (user.len && !slice_equal(user, DEFAULT_USER) && is_unchecked(connection->client, claim))) {
         if (!redis_on_refusal(connection))
             client_close(connection->client, CLOSE_AUTH_FAILURE, NULL);
         return;
     }
-    client_log_in(connection->client, user, password, token);
+    client_log_in(connection->client, claim.user, claim.password, claim.token);
 }
 
 bool redis_log_in_unasked(RedisConnection *connection, RedisLoginKind kind) {
@@ -94,6 +117,10 @@ bool redis_log_in_unasked(RedisConnection *connection, RedisLoginKind kind) {
 void redis_run_auth(RedisConnection *connection, RedisArgs args, RespOut out) {
     if (args.len > 3)
         resp_write_error(out, LIT("ERR syntax error"));
+    else if (args.len == 2 &&
+             is_unchecked(connection->client, claim_of(connection->client, (Slice){0}, args.at[1])))
+        resp_write_error(out, LIT("ERR AUTH <password> called without any password configured for "
+                                  "the default user. Are you sure your configuration is correct?"));
     else
         log_in(connection, REDIS_LOGIN_AUTH, args.len == 3 ? args.at[1] : (Slice){0},
                args.at[args.len - 1]);
