@@ -47,6 +47,7 @@ static void read_name(OptionsReader *reader, const ConfValue *value, void *targe
 static void read_kind(OptionsReader *reader, const ConfValue *value, void *target) {
     bool *is_kv = target;
 
+    CONTAINER_OF(is_kv, DeclaredBucket, is_kv)->is_kind_unsaid = false;
     *is_kv = slice_equal(as_written(value), LIT("kv"));
     if (!*is_kv && !slice_equal(as_written(value), LIT("objects")))
         reader_fail(reader, value, "buckets: \"kind\" must be kv or objects");
@@ -225,7 +226,7 @@ static void warn_of_open_prefix(Options *options, const DeclaredBucket *bucket) 
 static void read_bucket(OptionsReader *reader, const ConfValue *value) {
     const size_t errors_before = reader->errors->len;
     Options *options = reader->options;
-    DeclaredBucket bucket = {0};
+    DeclaredBucket bucket = {.is_kind_unsaid = true};
 
     if (value->type == CONF_MAP)
         directives_read(reader, DIRECTIVE_TABLE(rows), value, &bucket);
@@ -277,6 +278,27 @@ static void read_variable(OptionsReader *reader, Slice elements, const ConfSourc
     buf_done(&text);
 }
 
+static bool is_database(const Options *options, Slice name) {
+    for (size_t i = 0; options->redis.port && i < options->redis.databases.count; i++)
+        if (slice_equal(options->redis.databases.at[i], name))
+            return true;
+    return false;
+}
+
+/* A database is a key-value bucket, which would get none of the settings of an object bucket. */
+static void check_kind(OptionsReader *reader, DeclaredBucket *bucket) {
+    DeclaredBucket as_kv = *bucket;
+
+    as_kv.is_kv = true;
+    if (bucket->has_versions || bucket->public_keys.len || is_declared(reader->options, &as_kv))
+        bucket->is_kind_unsaid = false;
+    if (bucket->is_kind_unsaid && is_database(reader->options, bucket->name))
+        reader_fail(reader, NULL,
+                    "buckets: \"%.*s\" is a Redis database, but is declared as a bucket of "
+                    "objects: " DECLARED_KIND_REMEDY,
+                    SLICE_ARG(bucket->name));
+}
+
 Status options_read_buckets(OptionsReader *reader, const ConfSource *source) {
     const size_t errors_before = reader->errors->len;
     Options *options = reader->options;
@@ -289,6 +311,8 @@ Status options_read_buckets(OptionsReader *reader, const ConfSource *source) {
             read_list(reader, one);
     if (elements.len)
         read_variable(reader, elements, source);
+    for (size_t i = 0; i < options->bucket_count; i++)
+        check_kind(reader, &options->buckets[i]);
     if (options->bucket_count && !options->jetstream.is_enabled)
         buf_append_lit(&options->oddities,
                        "the declared buckets are not created, since JetStream is not enabled\n");

@@ -201,6 +201,41 @@ static void a_secret_that_looks_like_a_variable_is_noted(void **state) {
                             "\"$2a$04$abcdefghijklmnopqrstuuFmEfrkTQnczNzw475xE2VhDrK1uwJiC\" }"));
 }
 
+static void each_way_to_write_requirepass_is_told_of_token(void **state) {
+    static const char *const cases[][2] = {
+        {"requirepass secret", "token: PASSWORD"},
+        {"redis_password: secret", "token: PASSWORD"},
+        {"authorization { requirepass: secret }", "token: PASSWORD"},
+        {"redis { RequirePass: secret }", "token: PASSWORD"},
+        {"redis { password: secret }", "token: PASSWORD"},
+        {"redis { token: secret }", "token: PASSWORD"},
+        {"redis { auth { password: secret } }", "token: PASSWORD"},
+        {"redis { authorization: secret }", "password: $PASSWORD }"},
+        {"redis { authorization { require-pass: secret } }", "token: PASSWORD"},
+        {"redis { authorization { password: secret } }", "write token"},
+    };
+    static const char *const warned[][2] = {{"authorization { password: secret }", "write token"}};
+
+    expect_said(cases, sizeof cases / sizeof cases[0], false);
+    expect_said(warned, 1, true);
+}
+
+static void a_bucket_with_the_name_of_a_database_needs_a_kind(void **state) {
+#define PAGES "jetstream {}\nredis { port: 1, databases: [jobs, pages] }\n"
+    static const char *const cases[][2] = {
+        {PAGES "buckets: [{name: pages, max_bytes: 8MB, evict: true}]", "add kind: kv"},
+        {PAGES "buckets: [pages]", "add kind: kv"},
+        {"jetstream {}\nredis { port: 1 }\nbuckets: [{name: redis15, ttl: 1d}]", "add kind: kv"},
+    };
+
+    expect_said(cases, sizeof cases / sizeof cases[0], false);
+    options_free(must_start(PAGES "buckets: [redis0, {name: pages, kind: objects}]"));
+    options_free(must_start(PAGES "buckets: [{name: pages, versions: true}]"));
+    options_free(must_start(PAGES "buckets: [pages, {name: pages, kind: kv}]"));
+    options_free(must_start("jetstream {}\nbuckets: [redis0]"));
+#undef PAGES
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_secret_that_looks_like_a_variable_is_noted),
@@ -208,6 +243,8 @@ int main(void) {
         cmocka_unit_test(no_other_account_is_the_system_when_the_global_one_is_named_so),
         cmocka_unit_test(an_empty_list_of_pinned_accounts_shuts_nobody_out),
         cmocka_unit_test(url_and_urls_of_a_remote_add_up),
+        cmocka_unit_test(each_way_to_write_requirepass_is_told_of_token),
+        cmocka_unit_test(a_bucket_with_the_name_of_a_database_needs_a_kind),
         cmocka_unit_test(a_tab_may_stand_between_subject_and_queue),
         cmocka_unit_test(numbers_that_would_wrap_are_refused),
         cmocka_unit_test(an_empty_variable_does_not_hand_trust_to_the_systems_authorities),

@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "catalog/absence.h"
+#include "catalog/keys/catalog_keys.h"
 #include "io/clock.h"
 #include "object/bucket/bucket_ops.h"
 #include "object/bucket/declared_bucket.h"
@@ -160,7 +161,12 @@ static void check(ServerBuckets *buckets, Declared *one, JetStream *js) {
         buf_append_lit(&why, "its account is not loaded, or has no JetStream");
     else
         try_to_create(buckets, one, js, account, &why);
-    set_problem(one, config ? "differs and is left as it is" : "is missing", buf_slice(&why));
+    if (config && one->bucket.is_kind_unsaid &&
+        catalog_keys_have_database(js->catalog, one->bucket.account, one->bucket.name))
+        set_problem(one, "holds objects, but an access key has a Redis database of that name",
+                    LIT(DECLARED_KIND_REMEDY));
+    else
+        set_problem(one, config ? "differs and is left as it is" : "is missing", buf_slice(&why));
     buf_done(&why);
 }
 

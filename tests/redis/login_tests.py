@@ -7,7 +7,9 @@ import subprocess
 import tempfile
 
 from lib.certs import Certs
+from lib.cluster.stored_keys import key
 from lib.identity import Key, answer, body
+from lib.resp.deployments import ACCOUNTS
 from lib.resp.wire import Error, encode
 from lib.server import HANG_S, until
 from lib.wire import Wire
@@ -69,6 +71,54 @@ def a_password_may_carry_its_user(context):
             with stranger(servers) as client:
                 assert not isinstance(client.call(*login), Error), login
                 assert users_in_list(client) == [user]
+
+
+@test(servers=(1,))
+def a_configured_user_named_default_gets_in_by_each_form(context):
+    own = 'authorization { user: default, password: "s:t" }'
+    among = TENANTS.replace("{user: plain, password: p}", '{user: default, password: "s:t"}')
+    for conf, redis in ("", own), (own, ""), (among, ""):
+        with context.start(conf=conf, redis=redis) as servers:
+            for login in ("AUTH",), ("AUTH", "default"), ("HELLO", 3, "AUTH", "default"):
+                for password in "s:t", "default:s:t":
+                    with stranger(servers) as client:
+                        wrong = [(*login, "wrong"), (*login, ""), (*login, "t"), ("PING",)]
+                        assert client.pipeline(wrong) == [WRONGPASS] * 3 + [NOAUTH]
+                        assert not isinstance(client.call(*login, password), Error), login
+                        assert users_in_list(client) == ["default"]
+            if conf == among:
+                with stranger(servers) as client:
+                    client.ok("AUTH", "default", "app:app-secret")
+                    assert users_in_list(client) == ["app"]
+
+
+@test(servers=(1,))
+def a_port_without_logins_takes_no_password_but_that_of_a_stored_key(context):
+    system = "accounts { SYS { users: [{user: sys, password: sys}] } }\nsystem_account: SYS\n"
+    with context.start(conf="") as servers, stranger(servers) as client:
+        for password in "secret", "nobody:secret":
+            assert "without any password configured" in client.call("AUTH", password).text
+        named = [("AUTH", "nobody", "secret"), ("HELLO", 3, "AUTH", "nobody", "secret")]
+        assert client.pipeline([*named, ("AUTH", "default", "any"), ("PING",)]) == [WRONGPASS, WRONGPASS, "OK", "PONG"]
+    with context.start(conf=system) as servers, stranger(servers) as client:
+        created = key(servers[0], "create shop --redis carts")
+        assert client.call("AUTH", created["access_key"], "wrong") == WRONGPASS
+        client.ok("AUTH", "{access_key}:{secret_key}".format(**created))
+        assert users_in_list(client) == ["shop"]
+
+
+@test(servers=(1,))
+def a_database_of_a_key_with_the_name_of_a_declared_object_bucket_is_reported(context):
+    declared = "buckets: [{name: pages, max_bytes: 8MB, evict: true}, {name: both, kind: objects}]\n"
+    with context.start(conf=ACCOUNTS + declared) as servers:
+        server = servers[0]
+        server.until_logged("stream=OBJ_both")
+        created = key(server, "create shop --redis pages --redis both --account A")
+        assert any("pages holds objects" in line for line in created["warnings"])
+        warning = until(lambda: server.health()[1].get("warning"), "the warning")
+        assert "OBJ_pages" in warning and "add kind: kv" in warning and "OBJ_both" not in warning
+        server.reload(more=server.more.replace("name: pages,", "name: pages, kind: kv,"))
+        until(lambda: "warning" not in server.health()[1], "the end of the warning")
 
 
 @test(servers=(1,))
@@ -136,19 +186,19 @@ def CLIENT_LIST_has_only_the_connections_of_the_same_login(context):
 def a_stored_key_has_its_own_databases_until_it_is_revoked(context):
     with context.start() as servers, stranger(servers) as client, servers.client() as app:
 
-        def key(*words):
+        def run_key(*words):
             command = [context.binary, "key", *words, "--server", f"nats://sys:sys@127.0.0.1:{servers[0].client_port}"]
             done = subprocess.run(command, env=os.environ | {"HOME": servers[0].dir}, capture_output=True, text=True, timeout=HANG_S)
             assert done.returncode == 0, done
             return done.stdout
 
-        created = json.loads(key("create", "shop", "--redis", "carts", "--account", "A", "--json"))
+        created = json.loads(run_key("create", "shop", "--redis", "carts", "--account", "A", "--json"))
         replies = client.pipeline([("AUTH", created["access_key"], "x"), ("AUTH", "{access_key}:{secret_key}".format(**created))])
         assert replies == [WRONGPASS, "OK"]
         assert client.pipeline([("SET", "k", 1), ("SELECT", 1)]) == ["OK", Error("ERR DB index is out of range")]
         assert app.call("GET", "k") is None and users_in_list(client) == ["shop"]
         assert client.pipeline([("MULTI",), ("FLUSHALL",), ("DBSIZE",), ("EXEC",)])[-1] == ["OK", 0]
-        key("revoke", "shop")
+        run_key("revoke", "shop")
         assert client.until_closed() == b""
 
 

@@ -7,10 +7,26 @@
 #include "catalog/keys/revocation.h"
 #include "catalog/keys/s3_ports.h"
 #include "proto/grants/bucket_grants.h"
+#include "proto/grants/key_grants.h"
 #include "stream/call/change_log.h"
 
 size_t catalog_key_count(const Catalog *catalog) {
     return catalog->keys.by_id.len;
+}
+
+bool catalog_keys_have_database(const Catalog *catalog, Slice account, Slice bucket) {
+    const StoredKey *key;
+    KeyGrant grant;
+
+    for (size_t at = 0; (key = key_table_next(&catalog->keys, &at));) {
+        if (!slice_equal(key->account, account) ||
+            slice_find_slice(key->grants, bucket) == key->grants.len)
+            continue;
+        for (Slice rest = key->grants; key_grants_cut(&rest, &grant);)
+            if (grant.kind == KEY_GRANT_REDIS && slice_equal(grant.name, bucket))
+                return true;
+    }
+    return false;
 }
 
 void catalog_propose_key(Catalog *catalog, const StoredKey *key, ApiCall *call) {

@@ -5,6 +5,8 @@
 #include "catalog/keys/stored_key.h"
 
 size_t catalog_key_count(const Catalog *catalog);
+/* A key of that account has the bucket as a Redis database. Looks at all keys. */
+bool catalog_keys_have_database(const Catalog *catalog, Slice account, Slice bucket);
 
 /* Both take call, which may be NULL. */
 void catalog_propose_key(Catalog *catalog, const StoredKey *key, ApiCall *call);

@@ -63,6 +63,20 @@ static void write_missing(const Catalog *catalog, const StoredKey *key, Buf *lin
     buf_done(&names);
 }
 
+static void write_object_namesakes(const Catalog *catalog, const StoredKey *key, Buf *lines) {
+    KeyGrant grant;
+
+    for (Slice rest = key->grants; key_grants_cut(&rest, &grant);)
+        if (grant.kind == KEY_GRANT_REDIS &&
+            find_config(catalog, key, LIT(OBJECT_STREAM_PREFIX), grant.name) &&
+            !find_config(catalog, key, LIT(KV_STREAM_PREFIX), grant.name))
+            buf_printf(
+                lines,
+                "The bucket %.*s holds objects. The Redis database of that name will be "
+                "another bucket, without its settings, unless you declare it with kind: kv.\n",
+                SLICE_ARG(grant.name));
+}
+
 /* config: NULL if the stream does not exist, so that any subject may turn out to be one of its. */
 static bool may_publish_to(const StoredKey *key, const StreamConfig *config) {
     KeyGrant grant;
@@ -111,6 +125,7 @@ void key_warnings_write(const Catalog *catalog, const StoredKey *granted, Buf *o
                            "must name it by its access key id, and authors and logs do not "
                            "tell the two apart.\n");
         write_missing(catalog, granted, &lines);
+        write_object_namesakes(catalog, granted, &lines);
         write_unpublishable(catalog, granted, &lines);
     }
     s3_ports_write_warnings(catalog, &lines);

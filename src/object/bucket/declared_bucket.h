@@ -6,12 +6,17 @@
 
 enum { DECLARED_BUCKETS_MAX = 256 };
 
+/* The end of a message about a bucket with is_kind_unsaid and the name of a Redis database. */
+#define DECLARED_KIND_REMEDY                                                                       \
+    "add kind: kv to give its settings to the database, or kind: objects for a second bucket"
+
 typedef struct StreamConfig StreamConfig;
 
 typedef struct DeclaredBucket {
     Slice account;
     Slice name;            /* as NATS spells it */
     bool is_kv;            /* else it holds objects */
+    bool is_kind_unsaid;   /* Nothing says that objects are meant, so a database may be. */
     int64_t ttl_ns;        /* 0: none. Whole days for objects */
     int64_t marker_ttl_ns; /* 0: expired keys leave no markers */
     int64_t history;
