@@ -32,6 +32,7 @@ enum {
 #define LOAD(field)    BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, field))
 #define ALLOW          BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW)
 #define KILL           BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_KILL_PROCESS)
+#define FAIL(error)    BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | (error))
 #define IF(value, len) BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, value, 0, len)
 #define REQUIRE(field, value) LOAD(field), BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, value, 1, 0), KILL
 #define EITHER(field, a, b)   LOAD(field), IF(a, 1), ALLOW, IF(b, 1), ALLOW, KILL
@@ -51,9 +52,13 @@ static struct sock_filter filter[] = {
     IF(SYS_exit_group, 1), ALLOW,
     IF(SYS_getcpu, 1), ALLOW,
     IF(SYS_clock_gettime, EITHER_LEN), EITHER(args[0], CLOCK_PROCESS_CPUTIME_ID, CLOCK_MONOTONIC),
-    IF(SYS_mmap, 2 * REQUIRE_LEN + 1),
+    /* Depending on its release and its settings, malloc asks for huge pages and names its mappings.
+     * It does without both if they are refused. */
+    IF(SYS_madvise, 1), FAIL(EINVAL),
+    IF(SYS_prctl, REQUIRE_LEN + 1), REQUIRE(args[0], PR_SET_VMA), FAIL(EINVAL),
+    IF(SYS_mmap, REQUIRE_LEN + 4),
     REQUIRE(args[2], PROT_READ | PROT_WRITE),
-    REQUIRE(args[3], MAP_PRIVATE | MAP_ANONYMOUS), ALLOW,
+    LOAD(args[3]), IF(MAP_PRIVATE | MAP_ANONYMOUS, 1), ALLOW, FAIL(ENOMEM),
     KILL,
 };
 // clang-format on

@@ -389,6 +389,12 @@ os.read(0, 1 << 16)
 os.write(0, open(sys.argv[0] + ".answer", "rb").read())
 os.read(0, 1 << 16)
 """
+KILLED_BY_THE_FILTER = """
+import resource, signal
+resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+signal.pthread_sigmask(signal.SIG_SETMASK, [])
+signal.raise_signal(signal.SIGSYS)
+"""
 DONE, RESULT, CALL = 7, 9, 10
 
 
@@ -428,6 +434,27 @@ def a_missing_or_lying_program_gets_an_error(context):
                 )
             answer.write_bytes(frame(RESULT, b"-ERR honest\r\n"))
             assert client.call("EVAL", "return 1", 0) == Error("ERR honest")
+
+
+@test(servers=(1,))
+def malloc_may_ask_for_huge_pages_and_a_kill_by_the_filter_is_logged(context):
+    """The first setting is the default of glibc 2.43 on arm64."""
+    large = "local t = {} for i = 1, 30000 do t[i] = ('x'):rep(100) .. i end return #table.concat(t) > 3e6"
+    real = Path(context.binary).resolve().with_name("holdwater-lua")
+    with tempfile.TemporaryDirectory() as folder:
+        context.binary = shutil.copy(context.binary, folder)
+        program = Path(folder, "holdwater-lua")
+        program.touch(0o755)
+        with context.start() as servers, servers.client() as client:
+            settings = "malloc.hugetlb=1", "malloc.hugetlb=2", "mem.decorate_maps=1"
+            for database, setting in enumerate(settings, 1):
+                program.write_text(f'#!/bin/sh\nGLIBC_TUNABLES=glibc.{setting} exec "{real}" "$@"\n')
+                client.ok("SELECT", database)
+                assert (reply := client.call("EVAL", large, 0)) == 1, (setting, reply)
+            program.write_text(STAND_IN.partition("\n")[0] + KILLED_BY_THE_FILTER)
+            client.ok("SELECT", 0)
+            assert has_error(client.call("EVAL", "return 1", 0), "log")
+            servers[0].until_logged("SIGSYS")
 
 
 @test(servers=(3,))

@@ -168,8 +168,8 @@ static void fail_for_end(ScriptChild *child) {
                                          "Lua 5.1, lua-cjson and lua-bitop"));
     else
         unit_fail(child->unit,
-                  "ERR the process of the script has ended, as when a pattern recurses "
-                  "too deeply; the script wrote nothing");
+                  "ERR the process of the script has ended, and the script wrote nothing; unless "
+                  "the server's log names a cause, a pattern may have recursed too deeply");
     buf_done(&why);
 }
 

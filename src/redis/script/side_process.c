@@ -14,6 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/log.h"
 #include "io/atomic_count.h"
 #include "io/clock.h"
 #include "io/lock.h"
@@ -84,10 +85,16 @@ static pid_t pid_of(const SideProcess *process) {
 static void run_end(OffloadJob *job) {
     SideProcess *process = CONTAINER_OF(job, SideProcess, end);
     const pid_t pid = pid_of(process);
+    int status = 0;
 
     if (pid && kill(pid, SIGKILL) == 0)
-        while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
+        while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
             continue;
+    if (WIFSIGNALED(status) && WTERMSIG(status) == SIGSYS)
+        LOG_ERR("A seccomp filter has killed a process for a forbidden system call (SIGSYS):",
+                "program=%s next=\"report this with the release of glibc; the kernel's log has the "
+                "call's number\"",
+                process->program);
     (void)munmap(process->shared, process->shared_bytes);
     buf_done(&process->path);
     mem_free(process);
