@@ -14,7 +14,18 @@ STAND_INS = {
     "ssh": """export HOST=$1 ROOT=$TOP/hosts/$1; cd "$ROOT" || exit 255; echo Welcome
         PATH=$ROOT/bin:$TOP/bin:/usr/bin:/bin exec sh -c "$2" """,
     "sudo": 'exec "$@"',
-    "apt-get": 'note $HOST install && mkdir -p bin etc/holdwater && ln -sf "$TOP/mine/holdwater" bin/',
+    # On a host, the file "busy-COMMAND" is a lock that is held once, "offline" fails an update, and "newer" is a later release.
+    "apt-get": """echo "Reading package lists..."
+        refuse() { echo "E: $1" >&2; exit 100; }
+        if [ -e busy-$1 ]; then rm busy-$1; refuse "Could not get lock"; fi
+        case $* in
+        update) [ ! -e offline ] || refuse "Failed to fetch"; touch lists; exit ;;
+        *--allow-downgrades*) rm -f newer ;;
+        esac
+        [ -e lists ] || refuse "held broken packages"
+        [ ! -e newer ] || refuse "Packages were downgraded"
+        note $HOST install && mkdir -p bin etc/holdwater && ln -sf "$TOP/mine/holdwater" bin/""",
+    "sleep": "",
     "install": 'case $1 in -d) mkdir -p "$8" ;; *) exec /usr/bin/install "$@" ;; esac',
     "systemctl": """case $1 in
         is-active) [ -e active ] ;;
@@ -130,6 +141,20 @@ def deploy_upgrades_and_restores(context):
         (data / "RESTORING").touch()
         assert site.deploy("--restore", "b", "c") == "b restore, c restore" and data.exists()
         assert site.deploy() == "a restart, b restart, c restart, status"
+
+
+@test()
+def deploy_updates_the_lists_waits_for_apt_and_goes_back_to_an_earlier_release(context):
+    with Site(context) as site:
+        assert "Reading package lists" not in site.said
+        for name in "a/busy-update", "a/busy-install", "b/newer", "c/offline", "d/offline":
+            (site.path / "hosts" / name).touch()
+        (site.path / "hosts/a/lists").unlink()
+        assert site.deploy("--upgrade", "a b.deb") == "status, a install, status, b install, status, c install, status"
+        assert site.said.count("another apt") == 2 and "Failed to fetch" in site.said
+        site.init("--add-host=d")
+        assert site.deploy("--package", "a b.deb", "d", code=1) == ""
+        assert all(text in site.said for text in ("could not be updated", "held broken packages", "stopped at d")), site.said
 
 
 @test()

@@ -8,7 +8,8 @@ unless you have named hosts. It stops at the first failure, and you can run it a
 
   --package FILE  Install this Debian package on each new host first
   --restart       Also restart the running servers, one at a time
-  --upgrade FILE  Copy no files, but install this package on one host at a time
+  --upgrade FILE  Copy no files, but install this package on one host at a time. It may be an
+                  earlier release, as long as max_cluster_level has kept that release's level
   --restore       Stop the servers, move their data aside, and restore their backups. It takes
                   --at TIME and --history ID of `holdwater restore`, and starts no server
   --wait MINUTES  How long each wait for `holdwater status` may last (10)
@@ -125,6 +126,29 @@ restore() {
 END
 )
 
+# Root runs this text there, beside the package. A new host has no package lists, and its apt may be busy with
+# upgrades. DPkg::Lock::Timeout would not cover the lock of the lists.
+installation=$(
+    cat <<'END'
+apt_get() {
+    tries=0
+    until output=$(LC_ALL=C apt-get "$@" 2>&1 </dev/null); do
+        tries=$((tries + 1))
+        if [ $tries = 200 ] || ! printf '%s\n' "$output" | grep -q 'Could not get lock'; then
+            printf '%s\n' "$output" >&2
+            return 1
+        fi
+        [ $tries != 1 ] || echo "Waiting up to ten minutes for another apt to end"
+        sleep 3
+    done
+}
+
+apt_get update || echo "The package lists could not be updated, so the old ones are used." >&2
+apt_get install -y --allow-downgrades ./holdwater.deb
+printf '%s\n' "$output" | sed -n '/^holdwater did not start/p' >&2
+END
+)
+
 # ---- steps ----
 
 refuse() {
@@ -182,7 +206,7 @@ copy() {
 
 install_package() {
     echo "$1: installing the package"
-    ssh "$1" 'cat >holdwater.deb && sudo apt-get install -y ./holdwater.deb' <"$package" ||
+    ssh "$1" "cat >holdwater.deb && sudo sh -ec $(quote "$installation")" <"$package" ||
         stop_at "$1" "install the package"
 }
 
