@@ -9,6 +9,8 @@ imagePullSecrets: [] # names of Secrets
 replicas: 3
 # For a trial: the servers may share a node, and are then lost with it.
 singleNode: false
+# Lets an upgrade change the pods while one of them is down. Give it with --set, for that upgrade only.
+forceRollout: false
 
 # Of each server. The memory is both requested and the limit, and the server lives within it.
 memory: 1Gi
@@ -18,7 +20,7 @@ storage:
   class: "" # the cluster's default
 
 # A Secret of yours with APP_PASSWORD, SYS_PASSWORD, ROUTE_PASSWORD, MONITOR_TOKEN and STORE_KEY.
-# Without it, the first installation makes one. Tools that only render the chart, such as Argo CD, need yours.
+# Without it, the first pod makes one if it is missing, and the chart has a Role for that.
 existingSecret: ""
 
 # TLS on all ports. Give either a Secret or an issuer of cert-manager.

@@ -2,24 +2,22 @@
 """Lints and renders the chart, and has the server check the configurations in it. It needs no cluster."""
 
 import argparse
-import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
 import traceback
 from pathlib import Path
-from typing import Any
 
 sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
+import chart_scripts
 import yaml
 from lib.certs import Certs
 from lib.results import Results
+from rendering import CHART, HANG_S, ROOT, helm, pod_of, render, with_pods
 
-ROOT = Path(__file__).resolve().parents[2]
-CHART = ROOT / "packaging/helm"
-HANG_S = 600
 KEY = {"name": "shop", "secret": {"name": "login", "key": "secret"}, "kv": ["settings:r"], "sub": ["$KV.>"], "redis": ["b", "a"]}
 EVERYTHING = {
     "replicas": 5,
@@ -64,24 +62,6 @@ WRONG = [
 ]
 
 
-def helm(words: list[str | Path], values: dict[str, Any]) -> subprocess.CompletedProcess[str]:
-    """It is told of no cluster."""
-    env = {"PATH": f"{ROOT / '.deps/bin'}:{os.environ['PATH']}", "HOME": os.getcwd(), "KUBECONFIG": os.devnull}
-    text = json.dumps({"image": "holdwater:1"} | values)
-    return subprocess.run(["helm", *words, "--values=-"], input=text, env=env, capture_output=True, text=True, timeout=HANG_S)
-
-
-def render(values: dict[str, Any]) -> dict[str, Any]:
-    """The resources, by kind and name."""
-    done = helm(["template", "holdwater", CHART, "--namespace=shop"], values)
-    assert done.returncode == 0, done.stderr
-    return {f"{part['kind']}/{part['metadata']['name']}": part for part in yaml.safe_load_all(done.stdout) if part}
-
-
-def pod_of(resource: Any) -> Any:
-    return resource["spec"]["template"]["spec"]
-
-
 def the_chart_passes_the_linter(_: Path) -> None:
     for values in SHAPES:
         done = helm(["lint", "--strict", CHART], values)
@@ -99,7 +79,7 @@ def the_server_accepts_each_configuration(server: Path) -> None:
     certs.make("tls")
     os.rename(certs["tls.pem"], certs["tls.crt"])
     os.rename(certs["ca.pem"], certs["ca.crt"])
-    env = dict.fromkeys(render({})["Secret/holdwater"]["data"], "0123456789abcdef" * 4)
+    env = dict.fromkeys(("APP_PASSWORD", "SYS_PASSWORD", "ROUTE_PASSWORD", "MONITOR_TOKEN", "STORE_KEY"), "0123456789abcdef" * 4)
     env |= {"POD_NAME": "holdwater-0", "BACKUP_TO": "/backup", "AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b"}
     for values in SHAPES:
         (text,) = [part["data"]["holdwater.conf"] for name, part in render(values).items() if name.endswith("-conf")]
@@ -134,7 +114,7 @@ def the_servers_are_spread_and_guarded(_: Path) -> None:
     assert [(rule["topologyKey"], rule["labelSelector"]) for rule in pod["topologySpreadConstraints"]] == [("topology.kubernetes.io/zone", selector)]
     assert resources["PodDisruptionBudget/holdwater"]["spec"] == {"maxUnavailable": 1, "selector": selector}
     routes, jobs, clients = resources["NetworkPolicy/holdwater"]["spec"]["ingress"]
-    assert routes == {"ports": [{"port": 6222}], "from": [{"podSelector": selector}]}
+    assert routes == {"ports": [{"port": 6222}, {"port": 8222}], "from": [{"podSelector": selector}]}
     assert jobs["from"] == [{"podSelector": {"matchLabels": resources["Job/holdwater-keys"]["spec"]["template"]["metadata"]["labels"]}}]
     assert clients == {"ports": [{"port": port["port"]} for port in resources["Service/holdwater"]["spec"]["ports"]], "from": [{"namespaceSelector": {}}]}
 
@@ -155,6 +135,41 @@ def the_resources_for_other_operators_fit_the_servers(_: Path) -> None:
     assert backends == {"files.example.com": "s3", "console.example.com": "monitor"}
 
 
+def no_rendering_has_a_secret_and_no_pod_may_read_or_replace_one(_: Path) -> None:
+    for values in SHAPES:
+        resources = render(values)
+        assert resources == render(values) and not [name for name in resources if name.startswith("Secret/")]
+    resources = render({})
+    assert resources["Role/holdwater"]["rules"] == [{"apiGroups": [""], "resources": ["secrets"], "verbs": ["create"]}]
+    pod = pod_of(resources["StatefulSet/holdwater"])
+    assert not pod["automountServiceAccountToken"] and "account" not in [mount["name"] for mount in pod["containers"][0]["volumeMounts"]]
+    assert "Role/holdwater" not in render({"existingSecret": "ours"})
+
+
+def an_upgrade_stops_no_second_server(_: Path) -> None:
+    for states in "down ready ready", "ready missing ready", "leaving ready down":
+        done = helm(["template", "holdwater", with_pods({}, states), "--namespace=shop"], {"memory": "2Gi"})
+        assert done.returncode != 0 and "could lose its majority" in done.stderr, (states, done.stderr)
+    chart = with_pods({}, "down ready ready")
+    assert "Job/holdwater-replace-1" in render({"memory": "2Gi", "forceRollout": True}, chart)
+    assert "Job/holdwater-replace-1" not in render({"replicas": 5, "accessKeys": [KEY]}, chart)
+
+
+def sizes_are_compared_in_bytes(_: Path) -> None:
+    for stored, same, other in ("1Ti", "1024Gi", "1000Gi"), ("1T", "1000G", "1Ti"), ("1P", "1000T", "1T"), ("1048576k", "1000Mi", "1Gi"):
+        chart = with_pods({}, "ready ready ready", stored)
+        render({"storage": {"size": same}}, chart)
+        assert "storage is fixed" in helm(["template", "holdwater", chart], {"storage": {"size": other}}).stderr, stored
+
+
+def a_parent_chart_can_turn_it_on(_: Path) -> None:
+    shutil.copytree(CHART, "parent/charts/holdwater")
+    dependency = {"name": "holdwater", "version": "*", "condition": "holdwater.enabled"}
+    Path("parent/Chart.yaml").write_text(yaml.safe_dump({"apiVersion": "v2", "name": "shop", "version": "1.0.0", "dependencies": [dependency]}))
+    for is_enabled in True, False:
+        assert ("StatefulSet/holdwater" in render({"holdwater": {"enabled": is_enabled, "image": "holdwater:1"}}, Path("parent"))) == is_enabled
+
+
 TESTS = (
     the_chart_passes_the_linter,
     wrong_values_are_refused,
@@ -162,6 +177,11 @@ TESTS = (
     each_pod_is_restricted_and_needs_only_our_image,
     the_servers_are_spread_and_guarded,
     the_resources_for_other_operators_fit_the_servers,
+    no_rendering_has_a_secret_and_no_pod_may_read_or_replace_one,
+    an_upgrade_stops_no_second_server,
+    sizes_are_compared_in_bytes,
+    a_parent_chart_can_turn_it_on,
+    *chart_scripts.TESTS,
 )
 
 

@@ -97,7 +97,7 @@ def prepare_build(box: Sandbox, server: Path, base: Path) -> str:
 def start_control_plane(box: Sandbox) -> None:
     token, key, certificate = secrets.token_hex(16), f"{STATE}/key.pem", f"{STATE}/certificate.pem"
     box.write(f"{STATE}/tokens.csv", f"{token},admin,admin,system:masters\n")
-    box.run(f"""openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=node -addext subjectAltName=IP:{ADDRESS} -keyout {key} -out {certificate}
+    box.run(f"""openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=node -addext subjectAltName=IP:{ADDRESS},DNS:kubernetes.default.svc -keyout {key} -out {certificate}
         kubectl config set-cluster test --server=https://{ADDRESS}:6443 --certificate-authority={certificate}
         kubectl config set-credentials admin --token={token}
         kubectl config set-context test --cluster=test --user=admin

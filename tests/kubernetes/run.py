@@ -20,13 +20,20 @@ import sandbox
 import volumes
 import with_chart
 import with_docker
+import with_mistakes
 import with_old_values
 from lib.certs import Certs
 from lib.results import Results
 from manual import Manual
 from setting import Setting
 
-JOURNEYS = {"compose": with_docker.STEPS, "chart": with_chart.STEPS, "shapes": with_chart.OTHER_SHAPES, "old-values": with_old_values.STEPS}
+JOURNEYS = {
+    "compose": with_docker.STEPS,
+    "chart": with_chart.STEPS,
+    "shapes": with_chart.OTHER_SHAPES,
+    "mistakes": with_mistakes.STEPS,
+    "old-values": with_old_values.STEPS,
+}
 NO_COMMANDS = [("Memory", 0), ("Compose", 1)]  # these blocks are lines of files
 EVIDENCE = """set +e; docker ps -a; for id in $(docker ps -aq); do docker logs --tail=20 $id; done
 kubectl get pods,pvc -o wide; kubectl get events --sort-by=lastTimestamp | tail -n 30

@@ -144,6 +144,7 @@ def a_stream_without_a_majority_keeps_no_pod_out_of_the_service(at: Setting) -> 
     stream, servers = at.app().jetstream(make_stream_on_the_last_two)
     at.app().jetstream(lambda js: js.publish(stream, b"kept"))
     at.box.run(f"""{UPGRADE} --set replicas=3 --no-hooks
+        kubectl exec holdwater-4 -- holdwater --signal ldm=1 || true # unless it has ended, it may wait for holdwater-3
         kubectl wait --for=delete pod/holdwater-3 pod/holdwater-4 --timeout=10m
         kubectl delete pod {min(servers)}""")
     at.box.until(f"kubectl wait --for=condition=Ready pod/{min(servers)}")

@@ -18,6 +18,10 @@
 {{ .Values.existingSecret | default (ternary "holdwater" (include "holdwater.name" .) .Values.formerNames) }}
 {{- end }}
 
+{{- define "holdwater.makesSecret" -}}
+{{- if not (or .Values.existingSecret .Values.formerNames) }}true{{ end }}
+{{- end }}
+
 {{/* The Secret with the certificate. It is empty without TLS. */}}
 {{- define "holdwater.tlsSecret" -}}
 {{- if .Values.tls.issuer }}{{ include "holdwater.name" . }}-tls{{ else }}{{ .Values.tls.secret }}{{ end }}

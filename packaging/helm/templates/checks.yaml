@@ -1,4 +1,16 @@
 {{- /* These refusals come before Helm changes anything. The schema has those that concern one value. */}}
+
+{{- /* Kubernetes stores a size in the largest unit that keeps it a whole number: 1024Gi as 1Ti. */}}
+{{- define "holdwater.bytes" }}
+  {{- $number := regexFind "^[0-9]+" . }}
+  {{- $unit := trimPrefix $number . }}
+  {{- $bytes := int64 $number }}
+  {{- range trimSuffix "i" $unit | upper | get (dict "K" 1 "M" 2 "G" 3 "T" 4 "P" 5 "E" 6) | int | until }}
+    {{- $bytes = mul $bytes (ternary 1024 1000 (hasSuffix "i" $unit)) }}
+  {{- end }}
+  {{- $bytes }}
+{{- end }}
+
 {{- $name := include "holdwater.name" . }}
 {{- if not (regexMatch "^[a-z]([-a-z0-9]{0,43}[a-z0-9])?$" $name) }}
   {{- fail (printf "%q cannot name the Services and Jobs: set fullnameOverride to at most 45 letters, digits and dashes" $name) }}
@@ -21,6 +33,9 @@
 {{- if and .Values.restore.enabled (not (include "holdwater.hasBackups" .)) }}
   {{- fail "restore.enabled needs backup.to or backup.claim" }}
 {{- end }}
+{{- if and .Values.restore.enabled (include "holdwater.makesSecret" .) (not (lookup "v1" "Secret" .Release.Namespace $name)) }}
+  {{- fail (printf "the data needs its encryption key: create the Secret %s from your copy, or set existingSecret" $name) }}
+{{- end }}
 {{- $seen := dict }}
 {{- range .Values.accessKeys }}
   {{- if hasKey $seen .name }}
@@ -42,7 +57,8 @@
 
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
   {{- $claim := (first .spec.volumeClaimTemplates).spec }}
-  {{- if or (ne $claim.resources.requests.storage $.Values.storage.size) (ne ($claim.storageClassName | default "") $.Values.storage.class) }}
+  {{- $hasSize := eq (include "holdwater.bytes" $claim.resources.requests.storage) (include "holdwater.bytes" $.Values.storage.size) }}
+  {{- if or (not $hasSize) (ne ($claim.storageClassName | default "") $.Values.storage.class) }}
     {{- fail (printf "a StatefulSet's storage is fixed, and this one has size %s and class %q. To enlarge the volumes, see \"More space\" in docs/operations/containers.md" $claim.resources.requests.storage ($claim.storageClassName | default "")) }}
   {{- end }}
   {{- if and (gt (int .spec.replicas) 0) (ne (eq (int .spec.replicas) 1) (eq (int $.Values.replicas) 1)) }}

@@ -24,6 +24,18 @@ spec:
   selector: {{- include "holdwater.selector" . | nindent 4 }}
   ports:
     - {name: cluster, port: 6222, targetPort: cluster, appProtocol: tcp}
+---
+# A server that is told to stop looks up this name, to learn whether any pod stays.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-ready
+  {{- include "holdwater.metadata" . | nindent 2 }}
+spec:
+  clusterIP: None
+  selector: {{- include "holdwater.selector" . | nindent 4 }}
+  ports:
+    - {name: cluster, port: 6222, targetPort: cluster, appProtocol: tcp}
 {{- if .Values.networkPolicy.enabled }}
 ---
 apiVersion: networking.k8s.io/v1
@@ -36,7 +48,7 @@ spec:
     matchLabels: {{- include "holdwater.selector" . | nindent 6 }}
   policyTypes: [Ingress]
   ingress:
-    - ports: [{port: 6222}]
+    - ports: [{port: 6222}, {port: 8222}]
       from:
         - podSelector:
             matchLabels: {{- include "holdwater.selector" . | nindent 14 }}
