@@ -27,7 +27,7 @@ RULES: dict[str, tuple[str, ...]] = {
     r"(src/(auth|tls|leafnode|compression)|tests/interop)/.*": ("interop", "logins"),
     r"src/(front/http|monitor)/.*|.*console.*": ("console", "blackbox"),
     r"(examples|packaging|tools)/.*|.*\.md|run|package": (*OF_THE_MANUAL, "alerts"),
-    r"packaging/helm/.*|tests/kubernetes/chart\.py": ("chart",),
+    r"packaging/helm/.*|tests/kubernetes/(chart.*|rendering)\.py": ("chart",),
     r"tools/check.*|tests/lib/.*": ("planted",),
     r"tests/(suites|examples)\.py": ("quick", "outside"),
     r"tests/(chaos/.*|lib/network\.py)": ("lives",),
