@@ -46,6 +46,26 @@
   {{- $_ := set $seen .name true }}
 {{- end }}
 
+{{- $databases := .Values.redis.databases | default list }}
+{{- if not $databases }}
+  {{- range until 16 }}
+    {{- $databases = append $databases (printf "redis%d" .) }}
+  {{- end }}
+{{- end }}
+{{- range .Values.accessKeys }}
+  {{- $databases = concat $databases (.redis | default list) }}
+{{- end }}
+{{- range .Values.buckets }}
+  {{- if eq (.kind | default "") "kv" }}
+    {{- $databases = without $databases .name }}
+  {{- end }}
+{{- end }}
+{{- range .Values.buckets }}
+  {{- if and (has .name $databases) (not (or .kind .versions .public)) }}
+    {{- fail (printf "%s is a Redis database, but buckets declares it as a bucket of objects: add kind: kv to give its settings to the database, or kind: objects for a second bucket" .name) }}
+  {{- end }}
+{{- end }}
+
 {{- if and .Release.IsUpgrade (not .Values.formerNames) }}
   {{- $former := include "holdwater.name" (dict "Release" .Release "Values" (dict "formerNames" true)) }}
   {{- range lookup "apps/v1" "StatefulSet" .Release.Namespace $former | dig "spec" "selector" "matchLabels" dict | list }}
