@@ -265,7 +265,7 @@ def a_copy_that_would_lack_the_elements_of_a_collection_stops_and_says_why(conte
                 assert "$KV.redis0.queue is a large Redis collection" in why, name
                 assert not [one for one in copied_subjects(wire, name) if "later" in one], name
             assert copy.call("LRANGE", "queue", 0, -1) == [b"small"]
-            assert any("stopped before a large Redis" in one.log_text() for one in servers.cluster)
+            assert any("cannot copy a large Redis" in one.log_text() for one in servers.cluster)
             until(
                 lambda: (
                     "KV_redis1 has stopped copying" in str(servers[0].get("/clusterz")["findings"])

@@ -27,7 +27,7 @@ bool source_refuses_collection(SourceOrigin *source, const Message *message) {
         copies_pages(source))
         return false;
     if (!source->refusal.len)
-        LOG_WARNING("mirror or source stopped before a large Redis collection",
+        LOG_WARNING("mirror or source cannot copy a large Redis collection, and waits",
                     "account=%.*s stream=%.*s origin=%.*s subject=%.*s next=\"%s\"",
                     SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)),
                     SLICE_ARG(source->config->name), SLICE_ARG(key), SOURCE_COLLECTION_REMEDY);
