@@ -147,6 +147,7 @@ struct Journal {
     JournalTicks ticks;
     bool has_slow_disk; /* journal_set_slow_disk */
     bool was_full;      /* at the last tick */
+    bool had_window;    /* likewise: it had so little room that its replies limited their leaders */
     unsigned fetches;   /* of entries, with the reader */
     List queued_fetches;
 };

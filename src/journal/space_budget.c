@@ -84,5 +84,6 @@ SpaceBudget space_budget(const SpaceFacts *facts) {
         least(capacity / RETAINED_SHARE, minus_or_zero(capacity, facts->live + budget.tight) / 2);
     budget.window = step / 2;
     budget.window_below = budget.publish + WINDOW_AHEAD;
+    budget.window_until = budget.window_below + most(working, 2 * step);
     return budget;
 }

@@ -52,6 +52,7 @@ typedef struct SpaceBudget {
     /* With less room than window_below, a follower asks its leaders to have no more than window
      * uncommitted, since it may have to take that from its reserve to reach a purge. */
     uint64_t window, window_below;
+    uint64_t window_until; /* it asks that until the room is back at this level */
 } SpaceBudget;
 
 SpaceBudget space_budget(const SpaceFacts *facts);

@@ -26,15 +26,18 @@ static void purge_all(unsigned via, Book *of) {
 }
 
 /* The ledger does not know these messages, so a purge must follow. */
-static void publish_bytes(Book *to, uint64_t bytes) {
+static const Request *publish_large(Book *to) {
     static char payload[LARGE_BYTES + 1];
     char subject[16];
     (void)snprintf(subject, sizeof subject, "s%u.0", to->number);
-    for (uint64_t sent = 0; sent < bytes; sent += LARGE_BYTES) {
-        for (size_t i = 0; i < LARGE_BYTES; i++) /* a stream may compress them */
-            payload[i] = (char)('a' + pick(26));
-        (void)client_wait(client_ask(a, to, subject, payload));
-    }
+    for (size_t i = 0; i < LARGE_BYTES; i++) /* a stream may compress them */
+        payload[i] = (char)('a' + pick(26));
+    return client_ask(a, to, subject, payload);
+}
+
+static void publish_bytes(Book *to, uint64_t bytes) {
+    for (uint64_t sent = 0; sent < bytes; sent += LARGE_BYTES)
+        (void)client_wait(publish_large(to));
 }
 
 static void fill_disk(unsigned n) {
@@ -143,6 +146,27 @@ static void follower_is_full_as_it_falls_quiet(void) {
     full_when_quiet = NULL;
     world_run(SETTLE_MS);
     must(client_publish(a, book), "a publish after the space is back");
+    cluster_finish();
+}
+
+/* The followers lose most of their room while the group is quiescent. Then a burst that is larger
+ * than their disks arrives, before either has answered. */
+static void followers_get_nearly_full_while_quiescent(void) {
+    begin(3);
+    world_run(SETTLE_MS);
+    for (unsigned i = 0; i < 2; i++) {
+        machine_enter(i ? b : c);
+        disk_sim_set_capacity(SMALL_DISK_BYTES);
+    }
+    world_run(SETTLE_MS);
+    if (is_full(b) || is_full(c))
+        seed_fail("a follower is full before the burst");
+    for (uint64_t sent = 0; sent < SMALL_DISK_BYTES + SMALL_DISK_BYTES / 2; sent += LARGE_BYTES)
+        (void)publish_large(book);
+    world_run(SETTLE_MS);
+    purge_all(a, book);
+    until_there_is_room(b);
+    until_there_is_room(c);
     cluster_finish();
 }
 
@@ -356,6 +380,7 @@ const ClusterScenario cluster_pair_scenarios[] = {
     SCENARIO(both_followers_are_full),
     SCENARIO(full_follower_is_needed_later),
     SCENARIO(follower_is_full_as_it_falls_quiet),
+    SCENARIO(followers_get_nearly_full_while_quiescent),
     SCENARIO(removed_store_comes_back),
     SCENARIO(replaced_store_comes_back),
     SCENARIO(disk_fails_in_a_snapshot),

@@ -31,6 +31,12 @@ static bool is_full(const Journal *journal) {
            journal_memory_state(journal) == MEMORY_FULL;
 }
 
+/* Two levels, or a room that hovers around one would wake all groups again and again. */
+static bool needs_window(const Journal *journal, const SpaceBudget *budget) {
+    return log_room(journal->store->log) <
+           (journal->had_window ? budget->window_until : budget->window_below);
+}
+
 /* MESSAGE_HELLO has the type of a heartbeat's reply, but no hint and no window. */
 static bool is_reply(const ConsensusMessage *message) {
     return message->type == CONSENSUS_APPEND_REPLY ||
@@ -171,7 +177,9 @@ void replica_room_on_send(const Replica *replica, ConsensusMessage *message) {
     uint64_t window = replica_has_much_to_apply(replica)
                           ? 0
                           : store_memory_window(replica->journal->store->memory);
-    if (log_room(replica->journal->store->log) < budget.window_below && budget.window < window)
+    /* Likewise, a window ends only when a tick has seen that. */
+    if ((replica->journal->had_window || needs_window(replica->journal, &budget)) &&
+        budget.window < window)
         window = budget.window;
     if (can_take_back && is_full(replica->journal))
         message->commit_term =
@@ -182,10 +190,15 @@ void replica_room_on_send(const Replica *replica, ConsensusMessage *message) {
 
 /* A follower that is awake calls its leader, and tells the news in its reply to a heartbeat. */
 void replicas_look_at_room(Journal *journal) {
-    const bool is_full_now = is_full(journal);
-    if (is_full_now == journal->was_full)
-        return;
+    const SpaceBudget budget = store_space_budget(journal->store->space);
+    const bool is_full_now = is_full(journal), has_window = needs_window(journal, &budget);
+    /* The end of a window can wait for the reply to the next append. */
+    const bool has_news = is_full_now != journal->was_full || (has_window && !journal->had_window);
+
     journal->was_full = is_full_now;
+    journal->had_window = has_window;
+    if (!has_news)
+        return;
     LIST_FOR_EACH(link, &journal->replicas) {
         Replica *replica = CONTAINER_OF(link, Replica, link);
         if (replica->quiescence.is_quiescent && !replica->is_leading)
