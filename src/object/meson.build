@@ -1,5 +1,6 @@
 # Object buckets for front ends: typed operations, and the internal calls that serve them.
 jetstream_sources += files(
+  'answer_ahead.c',
   'call_admission.c',
   'digests.c',
   'object.c',

@@ -16,6 +16,8 @@
 
 /* Then a write is given up. The last of its deadlines is over two minutes away. */
 enum { MISSED_DEADLINES_MAX = 6 };
+/* A call in a slot waits anew for a leader so often, and any other call once. */
+constexpr unsigned SLOT_INTERRUPTIONS_MAX = 4;
 
 /* ---- messages ---- */
 
@@ -85,6 +87,7 @@ void open_call_free(OpenCall *open) {
     list_remove(&open->link);
     kept_message_done(&open->request);
     forget_answer(&open->attempt);
+    answer_ahead_forget(open);
     object_memory_give(POOL_CALLS, open->memory_bytes);
     mem_free(open);
 }
@@ -155,9 +158,12 @@ static ObjectResult check_service(const JetStream *js, size_t account, const Buc
 
 /* ---- the end of an attempt ---- */
 
-static void finish(OpenCall *open, ObjectResult result, const ObjectMessage *answer) {
+static void finish(ObjectCalls *calls, OpenCall *open, ObjectResult result,
+                   const ObjectMessage *answer) {
     ObjectCall *waiter = open->waiter;
 
+    if (open->verb->uses_slots)
+        vec_push(&calls->free_slots, open->id.high);
     open->waiter = NULL;
     if (waiter) {
         waiter->open = NULL;
@@ -165,6 +171,10 @@ static void finish(OpenCall *open, ObjectResult result, const ObjectMessage *ans
         waiter->done(waiter, result, answer);
     }
     open_call_free(open);
+}
+
+static void finish_cancelled(ObjectCalls *calls, OpenCall *open) {
+    finish(calls, open, (ObjectResult){0}, NULL);
 }
 
 static void try_soon(ObjectCalls *calls, OpenCall *open) {
@@ -192,7 +202,7 @@ static void give_up(ObjectCalls *calls, OpenCall *open) {
     if (fence_is_pending(open))
         try_later(calls, open);
     else
-        finish(open, result, &(ObjectMessage){0});
+        finish(calls, open, result, &(ObjectMessage){0});
 }
 
 static bool may_repeat(const OpenCall *open) {
@@ -209,7 +219,7 @@ static void on_expired(ObjectCalls *calls, OpenCall *open) {
     open->missed_deadlines += open->attempt.fence.deadline_ns != 0;
     if (open->missed_deadlines == MISSED_DEADLINES_MAX)
         give_up(calls, open);
-    else if (fence_is_pending(open))
+    else if (fence_holds_repeat(open))
         try_later(calls, open);
     else
         try_soon(calls, open);
@@ -221,12 +231,15 @@ static void on_unanswered(ObjectCalls *calls, OpenCall *open) {
     const bool was_at_follower = attempt->group && !attempt->led_ns;
     const bool has_expired = attempt->end == ATTEMPT_EXPIRED;
 
-    if (attempt->has_proposed && !open->history.may_have_stored)
-        open->history = (WriteHistory){open->history.id, true, attempt->receipts_end};
-    /* The time that it has spent with a leader does not count. Once only, so that it ends. */
-    if (attempt->end != ATTEMPT_UNLED && !has_expired && !open->was_interrupted &&
-        !was_at_follower) {
-        open->was_interrupted = true;
+    if (attempt->has_proposed && !open->history.may_have_stored) {
+        open->history.may_have_stored = true;
+        open->history.receipts_end = attempt->receipts_end;
+    }
+    /* The time that it has spent with a leader does not count, but only so often, so that it ends.
+     */
+    if (attempt->end != ATTEMPT_UNLED && !has_expired && !was_at_follower &&
+        open->interruptions < (open_call_has_slot(open) ? SLOT_INTERRUPTIONS_MAX : 1)) {
+        open->interruptions++;
         open->deadline_ns = now_ns + LEADER_WAIT_NS;
     }
     if (was_at_follower)
@@ -247,19 +260,22 @@ static bool is_inconclusive(ObjectStatus status) {
 
 static void on_returned(Worker *here, Mail *mail) {
     OpenCall *open = CONTAINER_OF(mail, OpenCall, mail);
+    ObjectCalls *calls = here->jetstream->objects;
     const Attempt *attempt = &open->attempt;
+    const ObjectMessage answer = answer_ahead_put_in(open, attempt->answer.message);
 
     if (open->asker)
         object_remote_answer(open);
     else if (open->is_cancelled)
-        open_call_free(open);
+        finish_cancelled(calls, open);
+    else if (attempt->end != ATTEMPT_ANSWERED && open->verb == &ANSWER_AHEAD_VERB)
+        give_up(calls, open);
     else if (attempt->end != ATTEMPT_ANSWERED)
-        on_unanswered(here->jetstream->objects, open);
+        on_unanswered(calls, open);
     else if (open->history.may_have_stored && is_inconclusive(attempt->status))
-        give_up(here->jetstream->objects, open);
+        give_up(calls, open);
     else
-        finish(open, (ObjectResult){attempt->status, attempt->answer.text},
-               &attempt->answer.message);
+        finish(calls, open, (ObjectResult){attempt->status, attempt->answer.text}, &answer);
 }
 
 static void send_back(Worker *here, OpenCall *open) {
@@ -288,6 +304,10 @@ static void begin_attempt(JetStream *js, OpenCall *open) {
     open->was_tried = true;
     if (!open->history.may_have_stored && jetstream_has_level(js, RECOVERY_LEVEL))
         open->history.id = open->id;
+    /* All attempts that may have stored must look for their receipt in the same place. */
+    if (open_call_has_slot(open) || (open->verb->uses_slots && !open->history.may_have_stored &&
+                                     jetstream_has_level(js, SECOND_REDIS_LEVEL)))
+        open->history.slot_attempt = ++js->objects->last_serial;
     if (!refusal.status && open->request.text.len > LIMIT_NAME_BYTES)
         refusal.status = OBJECT_NO_BUCKET;
     if (refusal.status) {
@@ -312,7 +332,7 @@ static void on_task(Task *task) {
     for (Link *link; (link = list_pop_front(&calls->due)) != NULL;) {
         OpenCall *open = CONTAINER_OF(link, OpenCall, link);
         if (open->is_cancelled)
-            open_call_free(open);
+            finish_cancelled(calls, open);
         else if (open->is_given_up)
             give_up(calls, open);
         else
@@ -325,6 +345,12 @@ static void on_pause_over(Timer *timer) {
 
     for (Link *link; (link = list_pop_front(&calls->pausing)) != NULL;)
         try_soon(calls, CONTAINER_OF(link, OpenCall, link));
+}
+
+static WriteId take_slot(ObjectCalls *calls) {
+    const uint64_t slot =
+        calls->free_slots.len ? vec_pop(&calls->free_slots) : rand_u64(&calls->js->home->rand);
+    return (WriteId){slot, ++calls->last_serial};
 }
 
 /* The call leaves by a task, so that no verb runs inside its sender. */
@@ -345,7 +371,9 @@ void object_call_send(ObjectCall *call, const ObjectAccess *access, const Object
         author_text_parse(access->author, &open->author);
     else if (verb_needs_fence(verb))
         author_text_write(&open->author, (Author){.kind = AUTHOR_SERVER});
-    if (verb_needs_fence(verb) && access->request_id.len) {
+    if (verb->uses_slots) {
+        open->id = take_slot(js->objects);
+    } else if (verb_needs_fence(verb) && access->request_id.len) {
         open->id = object_write_id(access->request_id);
     } else if (verb_needs_fence(verb)) {
         open->id.high = rand_u64(&js->home->rand);
@@ -409,5 +437,6 @@ void object_service_done(JetStream *js) {
         open_call_free(CONTAINER_OF(link, OpenCall, link));
     task_cancel(&calls->task);
     timer_cancel(js->home, &calls->pause_timer);
+    vec_done(&calls->free_slots);
     mem_free(calls);
 }

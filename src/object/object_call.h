@@ -62,6 +62,7 @@ typedef struct ObjectVerb {
     void (*run)(ApiCall *call, Stream *stream, const ObjectMessage *request);
     bool runs_cut_off;         /* of VERB_READS: a read replica that reaches no voter runs it */
     const BucketKind *buckets; /* NULL stands for OBJECT_BUCKETS. */
+    bool uses_slots;           /* of VERB_COMMITS: its receipts are those of slot_receipts.h */
 } ObjectVerb;
 
 /* Each ends with NULL. */
@@ -83,6 +84,7 @@ typedef struct WriteHistory {
     WriteId id;            /* zeroed below RECOVERY_LEVEL, and for a verb without a fence */
     bool may_have_stored;  /* an earlier attempt */
     uint64_t receipts_end; /* the receipt of that attempt has no lower number */
+    uint64_t slot_attempt; /* rises with each attempt in the slot; 0: the call has no slot */
 } WriteHistory;
 
 /* For a verb. Borrowed from call. */

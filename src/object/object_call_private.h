@@ -1,6 +1,7 @@
 /* What the files of object_call.h share. */
 #pragma once
 
+#include "base/vec.h"
 #include "io/timer.h"
 #include "object/object_store.h"
 #include "object/object_wire.h"
@@ -31,7 +32,10 @@ typedef struct Attempt {
     ObjectStep *step; /* that waits for an entry */
     /* On its way to another server. */
     ApiCall *call; /* detached */
-    bool is_sent;  /* else it waits for room in the link */
+    struct Lane *lane;
+    const RemoteServer *leader; /* of a Redis call's bucket, as known then; or NULL */
+    LeaderClock clock;          /* of the answer, for the asker */
+    bool is_sent;               /* else it waits for room in the link */
     uint64_t id, passed_ns;
     uint64_t expires_ns; /* by then its fence has expired, on the sender's clock */
 } Attempt;
@@ -53,13 +57,15 @@ typedef struct OpenCall {
     WriteHistory history;
     WriteFence lost; /* of attempts without an answer, with the deadline on the sender's clock */
     unsigned missed_deadlines;
+    KeptMessage ahead; /* answer_ahead.h: the stand-in as its text, and the answer as its chunk */
 
     /* Only the origin touches the rest. */
 
     ObjectCall *waiter; /* may be NULL */
     WriteId id;         /* for history, once the cluster's level allows it */
     bool is_cancelled;
-    bool was_tried, was_interrupted;
+    bool was_tried;
+    unsigned interruptions;
     bool is_given_up;     /* it only waits for the deadline of a lost attempt */
     uint64_t deadline_ns; /* of the wait for a leader */
 } OpenCall;
@@ -70,7 +76,9 @@ typedef struct ObjectCalls {
     List due, pausing; /* OpenCall: those to be tried in this turn, and after a pause */
     Task task;
     Timer pause_timer;
-    Map rules; /* bucket/rules_call.c */
+    VEC(uint64_t) free_slots; /* The last one is used first, so that few are used. */
+    uint64_t last_serial;     /* of the calls and attempts in slots */
+    Map rules;                /* bucket/rules_call.c */
     /* object_remote.c */
     List lanes;
     Map64 passed; /* Attempt.id -> OpenCall */
@@ -97,6 +105,20 @@ static inline bool verb_may_write(const ObjectVerb *verb) {
 static inline bool open_call_is_fenced(const OpenCall *open) {
     return write_id_is_set(open->history.id);
 }
+
+static inline bool open_call_has_slot(const OpenCall *open) {
+    return open->history.slot_attempt != 0;
+}
+
+/* ---- answer_ahead.c ---- */
+
+extern const ObjectVerb ANSWER_AHEAD_VERB;
+
+/* Takes open, a call of that verb from another server. */
+void answer_ahead_on_call(JetStream *js, OpenCall *open);
+/* What the answer stands for, or else the answer itself. Borrowed from open. */
+ObjectMessage answer_ahead_put_in(const OpenCall *open, ObjectMessage answer);
+void answer_ahead_forget(OpenCall *open);
 
 /* ---- object_call.c ---- */
 
@@ -135,5 +157,13 @@ void object_remote_init(ObjectCalls *calls);
 void object_remote_done(ObjectCalls *calls);
 /* ApiEndpoint.send. */
 void object_remote_send(ApiCall *call);
+/* Passes call on by its Attempt.lane, and waits until Attempt.expires_ns. On that lane's worker. */
+void object_remote_send_back(ApiCall *call);
+/* The call whose attempt was passed to that server under that id, or NULL. */
+OpenCall *object_remote_find(const ObjectCalls *calls, Slice server, uint64_t id);
+/* For any worker. */
+Slice object_lane_server(const struct Lane *lane);
 /* Takes open, which has an asker. */
 void object_remote_answer(OpenCall *open);
+/* Takes open, which has an asker and does not run. */
+void object_remote_answer_at_once(OpenCall *open, ObjectResult result);

@@ -7,6 +7,7 @@
 #include "stream/consumer/consumer_stream.h"
 #include "stream/message/stream_wait.h"
 #include "stream/write/object/object_state.h"
+#include "stream/write/object/slot_receipts.h"
 #include "stream/write/stream_write.h"
 
 /* A stream without subscriptions does not tell when its congestion ends. */
@@ -50,7 +51,7 @@ const ObjectVerb *object_verb_by_name(Slice name) {
         for (const ObjectVerb *const *verb = tables[i]; *verb; verb++)
             if (slice_equal((*verb)->name, name))
                 return *verb;
-    return NULL;
+    return slice_equal(ANSWER_AHEAD_VERB.name, name) ? &ANSWER_AHEAD_VERB : NULL;
 }
 
 /* ---- answers ---- */
@@ -64,11 +65,15 @@ void object_abandon(ApiCall *call) {
     end_attempt(call, ATTEMPT_INTERRUPTED, (ObjectResult){0});
 }
 
+static uint64_t receipts_end_for(const OpenCall *open, const Stream *stream) {
+    return open_call_has_slot(open) ? slot_receipts_end(stream) : write_receipts_end(stream);
+}
+
 void object_expire(ApiCall *call, const Stream *stream) {
     Attempt *attempt = &((OpenCall *)call->cookie)->attempt;
 
     attempt->led_ns = stream->led_ns;
-    attempt->receipts_end = write_receipts_end(stream);
+    attempt->receipts_end = receipts_end_for(call->cookie, stream);
     end_attempt(call, ATTEMPT_EXPIRED, (ObjectResult){0});
 }
 
@@ -123,7 +128,7 @@ static void run_verb(ApiCall *call, Stream *stream) {
     open->attempt.group = stream->group.id;
     open->attempt.led_ns = stream->is_started ? stream->led_ns : 0;
     open->attempt.entries = stream_entries_given(stream);
-    open->attempt.receipts_end = write_receipts_end(stream);
+    open->attempt.receipts_end = receipts_end_for(open, stream);
     open->verb->run(call, stream, &open->request.message);
 }
 
@@ -191,6 +196,7 @@ static void run_write(ApiCall *call, Stream *stream) {
     WriteQueue *queue = object_state_get(stream, &queue_ops);
     const bool is_first = list_is_empty(&queue->waits);
 
+    fence_note_arrival(open, stream);
     if (is_first && !stream_waits_for_room(stream) &&
         !(open->request.message.chunk_count && stream_is_congested(stream))) {
         run_verb(call, stream);
@@ -209,6 +215,18 @@ static bool is_outcome_open(const OpenCall *open, const Stream *stream) {
     return open->history.may_have_stored && journal_health(stream->js->journal) == ERR_IO;
 }
 
+static unsigned needed_level(const OpenCall *open) {
+    return open_call_has_slot(open) ? SECOND_REDIS_LEVEL : verb_bucket_kind(open->verb)->level;
+}
+
+/* A deposed leader may lack the receipt, and would replace the answer that has gone ahead of it. */
+static bool confirms_lead_for_repeat(ApiCall *call, Stream *stream) {
+    const OpenCall *open = call->cookie;
+
+    return open_call_has_slot(open) && open->history.may_have_stored &&
+           stream_confirm_lead(stream, call);
+}
+
 /* Also after stream_confirm_lead and fence_delays. */
 static void run_at_leader(ApiCall *call) {
     OpenCall *open = call->cookie;
@@ -224,12 +242,12 @@ static void run_at_leader(ApiCall *call) {
     } else if (open->verb->runs_cut_off && stream_is_cut_off_read_replica(stream)) {
         run_verb(call, stream);
     } else if (!stream_is_served(stream) || is_outcome_open(open, stream) ||
-               !jetstream_has_level(call->js, verb_bucket_kind(open->verb)->level)) {
+               !jetstream_has_level(call->js, needed_level(open))) {
         on_error(call, api_error(JSClusterNotAvailErr));
     } else if (fence_has_expired(open, stream)) {
         object_expire(call, stream);
     } else if ((open->verb->kind == VERB_READS || verb_needs_fence(open->verb)) &&
-               fence_delays(call, stream)) {
+               (fence_delays(call, stream) || confirms_lead_for_repeat(call, stream))) {
         return;
     } else if (verb_may_write(open->verb)) {
         run_write(call, stream);

@@ -7,6 +7,8 @@
 
 /* From the send to the deadline. It doubles whenever a leader has found it too short. */
 #define FENCE_NS ((uint64_t)4 * NS_PER_S)
+/* No fence lasts so long (MISSED_DEADLINES_MAX). */
+#define FENCE_NS_MAX (64 * FENCE_NS)
 /* The allowance for drift would leave an older reading too little of FENCE_NS. */
 #define CLOCK_AGE_NS_MAX ((uint64_t)10 * NS_PER_S)
 #define ANY_LEADERSHIP   INT64_MIN
@@ -23,8 +25,9 @@ typedef struct KnownClock {
     uint64_t received_ns; /* by then the leader's clock had reached clock.now_ns */
 } KnownClock;
 
+/* The receipts of slots have numbers of their own. */
 static uint64_t key_of(const OpenCall *open) {
-    return hash_slice(open->request.text) + open->account;
+    return hash_slice(open->request.text) + 2 * open->account + open_call_has_slot(open);
 }
 
 void fence_note_clock(Map64 *clocks, const OpenCall *open, LeaderClock clock) {
@@ -41,6 +44,10 @@ bool fence_is_pending(const OpenCall *open) {
     return clock_mono_ns() < open->lost.deadline_ns;
 }
 
+bool fence_holds_repeat(const OpenCall *open) {
+    return !open_call_has_slot(open) && fence_is_pending(open);
+}
+
 void fence_prepare(const Map64 *clocks, OpenCall *open) {
     const KnownClock *known = map64_get(clocks, key_of(open));
     const uint64_t now_ns = clock_mono_ns();
@@ -49,7 +56,7 @@ void fence_prepare(const Map64 *clocks, OpenCall *open) {
     attempt->fence = (WriteFence){0};
     if (!known || now_ns - known->received_ns > CLOCK_AGE_NS_MAX)
         return;
-    if (fence_is_pending(open) &&
+    if (fence_holds_repeat(open) &&
         (open->lost.led_ns == known->clock.led_ns || open->lost.led_ns == ANY_LEADERSHIP))
         return;
     attempt->expires_ns = now_ns + (FENCE_NS << open->missed_deadlines);
@@ -68,8 +75,10 @@ void fence_note_lost(OpenCall *open) {
 
 typedef struct FencedEntries {
     ObjectState state;
-    List calls;      /* OpenCall, each with an entry in flight */
-    uint64_t due_ns; /* none has an earlier deadline */
+    List calls;                /* OpenCall, each with an entry in flight */
+    uint64_t due_ns;           /* none has an earlier deadline */
+    Map64 repeats;             /* slot -> the slot_attempt of its last repeat */
+    uint64_t repeats_until_ns; /* by then all earlier attempts have expired anyway */
 } FencedEntries;
 
 static void init(ObjectState *state) {
@@ -77,9 +86,12 @@ static void init(ObjectState *state) {
 }
 
 static void stop(ObjectState *state) {
-    LIST_FOR_EACH(link, &CONTAINER_OF(state, FencedEntries, state)->calls) {
+    FencedEntries *entries = CONTAINER_OF(state, FencedEntries, state);
+
+    LIST_FOR_EACH(link, &entries->calls) {
         list_remove(link);
     }
+    map64_done(&entries->repeats);
 }
 
 static const ObjectStateOps OPS = {.size = sizeof(FencedEntries), .init = init, .stop = stop};
@@ -89,10 +101,29 @@ static bool has_fence(const OpenCall *open) {
     return open->asker && open_call_is_fenced(open);
 }
 
+static bool is_overtaken(const OpenCall *open, const Stream *stream) {
+    const FencedEntries *entries = object_state_find(stream, &OPS);
+
+    return entries && entries->repeats.len && open_call_has_slot(open) &&
+           open->history.slot_attempt <
+               (uintptr_t)map64_get(&entries->repeats, open->history.id.high);
+}
+
 bool fence_has_expired(const OpenCall *open, const Stream *stream) {
     const WriteFence *fence = &open->attempt.fence;
-    return has_fence(open) &&
-           (fence->led_ns != stream->led_ns || clock_mono_ns() >= fence->deadline_ns);
+    return has_fence(open) && (fence->led_ns != stream->led_ns ||
+                               clock_mono_ns() >= fence->deadline_ns || is_overtaken(open, stream));
+}
+
+void fence_note_arrival(const OpenCall *open, Stream *stream) {
+    if (!has_fence(open) || !open_call_has_slot(open) || !open->history.may_have_stored)
+        return;
+    FencedEntries *entries = object_state_get(stream, &OPS);
+    if (clock_mono_ns() >= entries->repeats_until_ns)
+        map64_done(&entries->repeats);
+    entries->repeats_until_ns = clock_mono_ns() + FENCE_NS_MAX;
+    map64_put(&entries->repeats, open->history.id.high,
+              (void *)(uintptr_t)open->history.slot_attempt);
 }
 
 static void note_deadline(FencedEntries *entries, const OpenCall *open) {

@@ -8,7 +8,10 @@
  * 2. While an entry is in flight beyond its deadline, other calls wait for it. A new leader commits
  *    or discards the entries of the old one before it serves.
  * 3. A sender that has lost an attempt neither gives up nor repeats it under the same leadership
- *    before its deadline. */
+ *    before its deadline.
+ *
+ * A call in a slot is repeated at once: when the repeat reaches the leader, the fences of the
+ * slot's earlier attempts expire. */
 #pragma once
 
 #include "object/object_call_private.h"
@@ -24,11 +27,15 @@ void fence_prepare(const Map64 *clocks, OpenCall *open);
 void fence_note_lost(OpenCall *open);
 /* Whether a lost attempt may still be proposed. */
 bool fence_is_pending(const OpenCall *open);
+/* Whether rule 3 forbids a repeat under the leadership of the lost attempt. */
+bool fence_holds_repeat(const OpenCall *open);
 
 /* ---- the leader ---- */
 
 /* Rule 1. */
 bool fence_has_expired(const OpenCall *open, const Stream *stream);
+/* The call has reached the leader, and its fence has not expired. */
+void fence_note_arrival(const OpenCall *open, Stream *stream);
 /* An entry of open is proposed. The caller unlinks open when it is applied or refused. */
 void fence_note_entry(OpenCall *open, Stream *stream);
 /* Rule 2. True: it has taken call, and runs its endpoint again or ends the attempt. */

@@ -2,8 +2,11 @@
  * the answer comes back the same way. The other server always answers, so only a lost link or a
  * silent server ends a call early.
  *
- * Another server's write runs at once or goes back: it neither waits here for an election nor goes
- * to a third server. Its fence (object_fence.h) is valid for one leader only. */
+ * Another server's write runs at once or goes back: it does not wait here for an election. Its
+ * fence (object_fence.h) is valid for one leader only.
+ *
+ * Only a write in a slot goes on to a third server, with its fence unchanged. So Redis calls can
+ * take a detour around a broken link, to a leader that has no successor. */
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/sort.h"
@@ -11,6 +14,7 @@
 #include "catalog/route/call_route.h"
 #include "catalog/route/commit_relay.h"
 #include "catalog/route/read_route.h"
+#include "journal/raft/replica_status.h"
 #include "object/call_admission.h"
 #include "object/object_fence.h"
 #include "object/object_service.h"
@@ -18,6 +22,10 @@
 #define WATCH_NS ((uint64_t)100 * NS_PER_MS)
 /* A server that has lost the lead and has not reported for so long is given up. */
 #define DEPOSED_SILENCE_NS ((uint64_t)2 * NS_PER_S)
+/* A Redis call waits so long for the answer of a leader that has been replaced. */
+#define REPLACED_WAIT_NS ((uint64_t)200 * NS_PER_MS)
+/* After a detour that has found no leader, calls take none for so long. */
+#define DETOUR_PAUSE_NS ((uint64_t)500 * NS_PER_MS)
 /* A server that lacks the account does not answer. That is no stream's leader, as a rule, but the
  * meta leader, which is asked about unknown streams. */
 #define CATALOG_WAIT_NS_MAX ((uint64_t)10 * NS_PER_S)
@@ -29,6 +37,7 @@ typedef struct Lane {
     Link link;
     List queue;   /* OpenCall: calls, and answers if Attempt.call is NULL */
     Map64 clocks; /* object_fence.h */
+    uint64_t no_detour_until_ns;
     unsigned number;
     Slice server;
     char bytes[];
@@ -58,7 +67,16 @@ static Lane *get_lane(ObjectCalls *calls, Slice server, const Account *account) 
     return lane;
 }
 
+Slice object_lane_server(const Lane *lane) {
+    return lane->server;
+}
+
 /* ---- calls that are passed on ---- */
+
+OpenCall *object_remote_find(const ObjectCalls *calls, Slice server, uint64_t id) {
+    OpenCall *open = map64_get(&calls->passed, id);
+    return open && slice_equal(open->attempt.lane->server, server) ? open : NULL;
+}
 
 /* The outcome of the attempt is noted. */
 static void end_passed(ObjectCalls *calls, OpenCall *open) {
@@ -111,14 +129,37 @@ static bool is_gone(const RemoteServer *server, uint64_t now_ns) {
     return atomic_count_get(&server->is_lost) || remote_server_is_silent(server, now_ns);
 }
 
+/* A Redis call that may be repeated at any moment, and by any way. */
+static bool repeats_freely(const OpenCall *open) {
+    return open_call_has_slot(open) || (open->verb->kind == VERB_READS && open->verb->buckets);
+}
+
+/* The stream's leader has had time to hand over, or to be replaced. */
+static bool is_out_of_reach(const JetStream *js, const RemoteServer *server) {
+    return js->home->now_ns >= atomic_count_get(&server->reported_ns) + DEPOSED_SILENCE_NS &&
+           journal_is_server_away(js->journal, server->number);
+}
+
+static bool has_better_way(const OpenCall *open, const StreamRef *ref) {
+    const Attempt *attempt = &open->attempt;
+    const ApiCall *call = attempt->call;
+
+    return attempt->leader && ref &&
+           (is_out_of_reach(call->js, call->remote) ||
+            (ref->remote != attempt->leader && !ref->is_unled &&
+             call->home->now_ns >= attempt->passed_ns + REPLACED_WAIT_NS));
+}
+
 static bool is_orphaned(const OpenCall *open, const void *unused) {
     const ApiCall *call = open->attempt.call;
     const uint64_t now_ns = call->home->now_ns;
+
+    if (open->verb == &ANSWER_AHEAD_VERB)
+        return now_ns >= open->attempt.expires_ns;
     const StreamRef *ref = call->endpoint->scope == API_STREAM
                                ? jetstream_find(call->js, call->account, call->stream)
                                : NULL;
-
-    if (is_gone(call->remote, now_ns) ||
+    if (is_gone(call->remote, now_ns) || has_better_way(open, ref) ||
         now_ns >= open->attempt.passed_ns + (ref ? LEADER_WAIT_NS_MAX : CATALOG_WAIT_NS_MAX))
         return true;
     return ref && ref->remote != call->remote &&
@@ -194,7 +235,8 @@ static RemoteOffer offer_answer(JetStream *js, const Lane *lane, const OpenCall 
     const ObjectFrame frame = {
         .is_answer = true,
         .id = open->asker_id,
-        .clock = {attempt->led_ns, has_clock ? clock_mono_ns() : 0, attempt->receipts_end},
+        .clock = has_clock ? (LeaderClock){attempt->led_ns, clock_mono_ns(), attempt->receipts_end}
+                           : attempt->clock,
         .end = attempt->end,
         .has_proposed = attempt->has_proposed,
         .result = {attempt->status, attempt->answer.text},
@@ -209,7 +251,7 @@ static void lane_pump(ObjectCalls *calls, Lane *lane, bool insists) {
     for (; !list_is_empty(&lane->queue); insists = false) {
         OpenCall *open = CONTAINER_OF(lane->queue.next, OpenCall, link);
         const bool is_call = open->attempt.call != NULL;
-        if (is_call && open_call_is_fenced(open))
+        if (is_call && open_call_is_fenced(open) && !open->asker)
             fence_prepare(&lane->clocks, open);
         const RemoteOffer outcome =
             (is_call ? offer_call : offer_answer)(calls->js, lane, open, insists);
@@ -234,28 +276,78 @@ static void lane_add(ObjectCalls *calls, Lane *lane, OpenCall *open) {
         lane_pump(calls, lane, false);
 }
 
+static void pass(ObjectCalls *calls, ApiCall *call, Lane *lane) {
+    OpenCall *open = call->cookie;
+    Worker *home = call->home;
+
+    api_detach(call);
+    open->attempt.call = call;
+    open->attempt.lane = lane;
+    open->attempt.id = ++calls->last_id;
+    open->attempt.passed_ns = home->now_ns;
+    map64_put(&calls->passed, open->attempt.id, open);
+    if (!timer_is_set(&calls->watch_timer))
+        timer_set(home, &calls->watch_timer, home->now_ns + WATCH_NS);
+    lane_add(calls, lane, open);
+}
+
+void object_remote_send_back(ApiCall *call) {
+    if (call->js->objects)
+        pass(call->js->objects, call, ((OpenCall *)call->cookie)->attempt.lane);
+    else
+        object_abandon(call);
+}
+
+static Lane *lane_to(ObjectCalls *calls, const RemoteServer *server, const Account *account) {
+    return get_lane(calls, remote_server_name(server), account);
+}
+
+/* Any server that this one hears, or else the leader itself. */
+static const RemoteServer *choose_detour(JetStream *js, const RemoteServer *leader) {
+    const RemoteServer *chosen = leader;
+    uint64_t number, count = 0;
+    void *server;
+
+    for (size_t at = 0; map64_next(&js->servers, &at, &number, &server);)
+        if (remote_server_is_online(server, js->home->now_ns) &&
+            !journal_is_server_away(js->journal, (uint32_t)number) &&
+            rand_below(&js->home->rand, ++count) == 0)
+            chosen = server;
+    return chosen;
+}
+
+static void choose_way(ObjectCalls *calls, ApiCall *call) {
+    OpenCall *open = call->cookie;
+    JetStream *js = call->js;
+    const StreamRef *ref = jetstream_find(js, call->account, call->stream);
+
+    if (!ref || ref->remote != call->remote)
+        return;
+    open->attempt.leader = call->remote;
+    if (!open->asker && is_out_of_reach(js, call->remote) &&
+        jetstream_has_level(js, SECOND_REDIS_LEVEL) &&
+        js->home->now_ns >= lane_to(calls, call->remote, call->account)->no_detour_until_ns)
+        call->remote = choose_detour(js, call->remote);
+}
+
 void object_remote_send(ApiCall *call) {
     ObjectCalls *calls = call->js->objects;
     OpenCall *open = call->cookie;
     Worker *home = call->home;
 
+    if (calls && repeats_freely(open))
+        choose_way(calls, call);
     if (!calls || open->attempt.group) { /* its verb has run: only the origin may repeat that */
         object_abandon(call);
     } else if (is_gone(call->remote, home->now_ns) || call->hops + 1 >= REMOTE_HOPS_MAX ||
-               (open->asker && verb_may_write(open->verb)) ||
+               (open->asker && verb_may_write(open->verb) && !open_call_has_slot(open)) ||
+               (open->attempt.leader && is_out_of_reach(call->js, call->remote)) ||
                !jetstream_has_level(call->js, OBJECTS_LEVEL)) {
         api_reply_error(call, api_error(JSClusterNotAvailErr));
     } else if (!fits_frame(&open->request.message)) {
         object_answer(call, too_large, NULL);
     } else {
-        api_detach(call);
-        open->attempt.call = call;
-        open->attempt.id = ++calls->last_id;
-        open->attempt.passed_ns = home->now_ns;
-        map64_put(&calls->passed, open->attempt.id, open);
-        if (!timer_is_set(&calls->watch_timer))
-            timer_set(home, &calls->watch_timer, home->now_ns + WATCH_NS);
-        lane_add(calls, get_lane(calls, remote_server_name(call->remote), call->account), open);
+        pass(calls, call, lane_to(calls, call->remote, call->account));
     }
 }
 
@@ -268,17 +360,30 @@ void object_remote_answer(OpenCall *open) {
 /* ---- frames in ---- */
 
 static void on_answer(ObjectCalls *calls, Slice sender, const ObjectFrame *frame) {
-    OpenCall *open = map64_get(&calls->passed, frame->id);
+    OpenCall *open = object_remote_find(calls, sender, frame->id);
 
-    if (!open || !slice_equal(remote_server_name(open->attempt.call->remote), sender))
+    if (!open)
         return;
     open->attempt.has_proposed |= frame->has_proposed;
+    open->attempt.clock = frame->clock;
     if (frame->clock.now_ns)
-        fence_note_clock(&get_lane(calls, sender, open->attempt.call->account)->clocks, open,
-                         frame->clock);
+        fence_note_clock(&open->attempt.lane->clocks, open, frame->clock);
+    /* A server in between may have lost the attempt. */
+    if (frame->end == ATTEMPT_INTERRUPTED && frame->has_proposed && open_call_has_slot(open))
+        fence_note_lost(open);
+    const ApiCall *call = open->attempt.call;
+    if (frame->end == ATTEMPT_UNLED && open->attempt.leader && open->attempt.leader != call->remote)
+        lane_to(calls, open->attempt.leader, call->account)->no_detour_until_ns =
+            call->home->now_ns + DETOUR_PAUSE_NS;
     open_call_note(open, frame->end == ATTEMPT_UNCONFIRMED ? ATTEMPT_INTERRUPTED : frame->end,
                    frame->result, &frame->message);
     end_passed(calls, open);
+}
+
+void object_remote_answer_at_once(OpenCall *open, ObjectResult result) {
+    open_call_note(open, ATTEMPT_ANSWERED, result, NULL);
+    kept_message_done(&open->request); /* the answer may have to wait for the link */
+    object_remote_answer(open);
 }
 
 static void on_call(JetStream *js, Account *account, const RemoteRequest *request,
@@ -292,18 +397,18 @@ static void on_call(JetStream *js, Account *account, const RemoteRequest *reques
     open->history = frame->history;
     open->attempt.fence = frame->fence;
     if (!verb || request->stage >= API_STAGES) {
-        open_call_note(
-            open, ATTEMPT_ANSWERED,
-            (ObjectResult){OBJECT_UNSUPPORTED, LIT("the bucket's leader needs a newer release")},
-            NULL);
-        object_remote_answer(open);
+        object_remote_answer_at_once(
+            open,
+            (ObjectResult){OBJECT_UNSUPPORTED, LIT("the bucket's leader needs a newer release")});
+        return;
+    }
+    if (verb == &ANSWER_AHEAD_VERB) {
+        answer_ahead_on_call(js, open);
         return;
     }
     const ObjectResult refusal = call_check_memory(verb, open->memory_bytes);
     if (refusal.status) {
-        open_call_note(open, ATTEMPT_ANSWERED, refusal, NULL);
-        kept_message_done(&open->request); /* the answer may have to wait for the link */
-        object_remote_answer(open);
+        object_remote_answer_at_once(open, refusal);
         return;
     }
     ApiCall *call = object_dispatch_make(js, open);
@@ -343,12 +448,8 @@ void object_service_on_drained(JetStream *js, Slice server, unsigned number) {
         lane_pump(js->objects, lane, true);
 }
 
-static bool is_on_lane(const OpenCall *open, const void *cookie) {
-    const ApiCall *call = open->attempt.call;
-    const Lane *lane = cookie;
-
-    return slice_equal(remote_server_name(call->remote), lane->server) &&
-           account_lane(account_name(call->account)) == lane->number;
+static bool is_on_lane(const OpenCall *open, const void *lane) {
+    return open->attempt.lane == lane;
 }
 
 static void drop_answers(Lane *lane) {

@@ -318,8 +318,11 @@ void object_store_commit_purge(ObjectStep *step, ApiCall *call, Stream *stream, 
 
     if (!begin_entry(step, call, stream))
         return;
-    if (write_id_is_set(receipt->id))
-        write_receipt_write(&bytes, receipt);
+    WriteReceipt marked = *receipt;
+    if (open_call_has_slot(call->cookie))
+        marked.content = RECEIPT_OF_SLOT;
+    if (write_id_is_set(marked.id))
+        write_receipt_write(&bytes, &marked);
     /* An empty filter would purge the whole stream. */
     if (!subject_is_valid(filter) || filter.len > UINT16_MAX)
         go_on(step, call, stream, (ObjectResult){OBJECT_INVALID, LIT("it makes no valid subject")});

@@ -3,7 +3,7 @@
 #include "base/limits.h"
 #include "stream/index/packed.h"
 
-enum { FRAME_ANSWER = 1, FRAME_FENCED = 2, FRAME_KINDS = 4 };
+enum { FRAME_ANSWER = 1, FRAME_FENCED = 2, FRAME_SLOTTED = 4, FRAME_KINDS = 8 };
 
 static bool is_fenced(const ObjectFrame *frame) {
     return frame->is_answer ? frame->clock.now_ns != 0 : write_id_is_set(frame->history.id);
@@ -25,11 +25,14 @@ static void write_fence(Buf *out, const ObjectFrame *frame) {
 }
 
 void object_frame_write_head(Buf *out, const ObjectFrame *frame) {
-    packed_write_u64(out,
-                     (frame->is_answer ? FRAME_ANSWER : 0) | (is_fenced(frame) ? FRAME_FENCED : 0));
+    packed_write_u64(out, (frame->is_answer ? FRAME_ANSWER : 0) |
+                              (is_fenced(frame) ? FRAME_FENCED : 0) |
+                              (frame->history.slot_attempt ? FRAME_SLOTTED : 0));
     packed_write_u64(out, frame->id);
     if (is_fenced(frame))
         write_fence(out, frame);
+    if (frame->history.slot_attempt)
+        packed_write_u64(out, frame->history.slot_attempt);
     if (frame->is_answer) {
         packed_write_u64(out, frame->end);
         packed_write_u64(out, frame->has_proposed);
@@ -108,6 +111,9 @@ bool object_frame_parse(Slice bytes, Shared *owner, Arena *arena, ObjectFrame *o
         return false;
     frame.is_answer = kind & FRAME_ANSWER;
     if (kind & FRAME_FENCED && !(read_fence(&bytes, &frame) && is_fenced(&frame)))
+        return false;
+    if (kind & FRAME_SLOTTED && (kind != (FRAME_SLOTTED | FRAME_FENCED) ||
+                                 !packed_read_u64(&bytes, &frame.history.slot_attempt)))
         return false;
     if (frame.is_answer
             ? !read_outcome(&bytes, &frame)

@@ -5,6 +5,7 @@
  *   answer:   1 | id | AttemptEnd | 1 if something may be stored | ObjectStatus | reason | message
  *   fenced:   2 | id | WriteHistory | WriteFence | the rest of a call
  *   clocked:  3 | id | LeaderClock | the rest of an answer
+ *   slotted:  6 | id | WriteHistory | WriteFence | slot_attempt | the rest of a call
  *   message:  body | count of chunks | the length of each | their bytes */
 #pragma once
 

@@ -14,7 +14,7 @@
 #include "stream/write/clock_step.h"
 #include "stream/write/counter/counters.h"
 #include "stream/write/lease_ops.h"
-#include "stream/write/object/write_receipts.h"
+#include "stream/write/object/slot_receipts.h"
 #include "stream/write/replica/stream_repair.h"
 #include "stream/write/republish.h"
 #include "stream/write/schedule/schedules.h"
@@ -60,6 +60,7 @@ static const Section sections[] = {
     {31, txn_state_save, txn_state_load},
     {28, write_receipts_save, write_receipts_load},
     {29, write_receipts_save_replies, write_receipts_load_replies},
+    {33, slot_receipts_save, slot_receipts_load},
     {4, schedules_save, schedules_load},
     {5, schedules_save_recurring, schedules_load_recurring},
     /* These sections belong to this store alone, so a snapshot leaves them out. */

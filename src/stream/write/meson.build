@@ -86,6 +86,7 @@ jetstream_sources += files(
   'object/write_receipts.c',
   'object/object_state.c',
   'object/chunk_sweep.c',
+  'object/slot_receipts.c',
   'object/upload.c',
   'object/version_guard.c',
   'purge/delete_marker.c',

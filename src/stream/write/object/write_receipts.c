@@ -12,6 +12,7 @@
 #include "io/clock.h"
 #include "stream/index/packed.h"
 #include "stream/write/object/object_state.h"
+#include "stream/write/object/slot_receipts.h"
 
 typedef struct WriteReceipts {
     ObjectState state;
@@ -139,13 +140,17 @@ static bool read_receipt(Slice *from, WriteReceipt *receipt) {
 
 void write_receipts_apply(Stream *stream, Slice bytes, int64_t time_ns) {
     WriteReceipt receipt = {.seq = stream->state.last_seq, .time_ns = time_ns};
-    WriteReceipts *all = NULL;
+    bool has_any = false;
 
     while (read_receipt(&bytes, &receipt) &&
            (!bytes.len || packed_read_slice(&bytes, &receipt.reply))) {
-        all = all ? all : object_state_get(stream, &OPS);
-        add(all, &receipt);
+        has_any = true;
+        if (receipt.reply.len && receipt.content == RECEIPT_OF_SLOT)
+            slot_receipts_add(stream, (SlotReceipt){receipt.id, receipt.reply}, time_ns);
+        else
+            add(object_state_get(stream, &OPS), &receipt);
     }
+    WriteReceipts *all = has_any ? object_state_find(stream, &OPS) : NULL;
     if (all)
         drop_old(all, time_ns - (int64_t)WRITE_RECEIPT_AGE_S_MAX * NS_PER_S);
 }
@@ -203,4 +208,5 @@ void write_receipts_clear(Stream *stream) {
     ObjectState *state = object_state_find(stream, &OPS);
     if (state)
         done(state);
+    slot_receipts_clear(stream);
 }

@@ -1,5 +1,6 @@
-/* Receipts of the latest S3 commits or Redis calls of a bucket. They let any leader recognise a
- * repeated write, even if the key has been written again since.
+/* Receipts of the latest S3 commits of a bucket, and of Redis calls without a slot
+ * (slot_receipts.h). They let any leader recognise a repeated write, even if the key has been
+ * written again since.
  *
  * A receipt is part of its commit's transaction, so all replicas have the same ones, and
  * checkpoints and snapshots include them. A new one drops those that are too old or too many. */
@@ -23,9 +24,11 @@ static inline bool write_id_is_set(WriteId id) {
     return id.high || id.low;
 }
 
+constexpr uint64_t RECEIPT_OF_SLOT = 1;
+
 typedef struct WriteReceipt {
     WriteId id;
-    uint64_t content;  /* a hash of what was written */
+    uint64_t content;  /* a hash of what was written; with a reply, RECEIPT_OF_SLOT or 0 */
     uint64_t replaced; /* hash_checksum of the nuid whose chunks the write has released, or 0 */
     uint64_t seq;      /* the stream's last one after the transaction */
     int64_t time_ns;
@@ -35,7 +38,7 @@ typedef struct WriteReceipt {
 
 /* The form in a transaction, which lacks seq and time_ns. */
 void write_receipt_write(Buf *out, const WriteReceipt *receipt);
-/* A transaction is committed. bytes has its receipts, and may be empty. */
+/* A transaction is committed. bytes has its receipts, also those of slots, and may be empty. */
 void write_receipts_apply(Stream *stream, Slice bytes, int64_t time_ns);
 
 /* Receipts are numbered from 0. The stream has those from first up to, but without, end. */
@@ -53,4 +56,5 @@ MUST_CHECK Status write_receipts_load(Stream *stream, Slice bytes);
 /* The replies are a section of their own, which follows that of the receipts. */
 void write_receipts_save_replies(Stream *stream, Buf *out);
 MUST_CHECK Status write_receipts_load_replies(Stream *stream, Slice bytes);
+/* Clears those of slots too. */
 void write_receipts_clear(Stream *stream);
