@@ -8,7 +8,6 @@ jetstream_sources += files(
   'call.c',
   'change_log.c',
   'cluster_clock.c',
-  'put_guard.c',
   'remote_pulls.c',
   'remote_reads.c',
   'remote_request.c',

@@ -25,6 +25,7 @@ jetstream_sources += files(
   'puback_current.c',
   'publish_queue.c',
   'remains.c',
+  'put_guard.c',
   'republish.c',
   'roster.c',
   'stream_base.c',

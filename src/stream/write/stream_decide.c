@@ -7,13 +7,13 @@
 #include "proto/subject.h"
 #include "store/format/delete_flag.h"
 #include "stream/call/misspelt_headers.h"
-#include "stream/call/put_guard.h"
 #include "stream/write/entry_blocks.h"
 #include "stream/write/expected_search.h"
 #include "stream/write/expiry/overdue_write.h"
 #include "stream/write/lease_ops.h"
 #include "stream/write/object/object_closing.h"
 #include "stream/write/object/version_guard.h"
+#include "stream/write/put_guard.h"
 #include "stream/write/stream_jump.h"
 #include "stream/write/stream_parts.h"
 #include "stream/write/usage.h"
@@ -72,9 +72,7 @@ ApiError stream_check_alone(const Stream *stream, const Message *message) {
         error = check_header_names(stream->group.home->turn, message);
     if (!api_failed(error) && stream_is_versioned(stream))
         error = version_guard_check(stream, message);
-    return api_failed(error)
-               ? error
-               : put_guard_check(stream_name(stream), message, stream->group.home->turn);
+    return api_failed(error) ? error : put_guard_check(stream, message);
 }
 
 /* ---- what headers expect ---- */

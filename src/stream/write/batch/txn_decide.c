@@ -1,9 +1,9 @@
 #include "stream/write/batch/txn_decide.h"
 
-#include "stream/call/put_guard.h"
 #include "stream/message/stream_subjects.h"
 #include "stream/write/batch/stream_batch.h"
 #include "stream/write/object/version_guard.h"
+#include "stream/write/put_guard.h"
 #include "stream/write/stream_author.h"
 
 static ApiError invalid(Arena *texts, Slice why) {
@@ -78,7 +78,5 @@ ApiError txn_draft_member(Stream *stream, const TxnOp *op, const AuthorText *aut
         return API_OK;
     const ApiError error =
         stream_is_versioned(stream) ? version_guard_check(stream, &message) : API_OK;
-    return api_failed(error)
-               ? error
-               : put_guard_check(stream_name(stream), &message, stream->group.home->turn);
+    return api_failed(error) ? error : put_guard_check(stream, &message);
 }
