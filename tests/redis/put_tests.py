@@ -55,6 +55,9 @@ def a_put_that_is_not_of_its_type_is_refused(context):
         twice = "NATS/1.0\r\nHW-Type: string\r\nHW-Type: list\r\nHW-Type: string\r\n\r\n"
         assert "JSON array" in refusal(put(wire, "$KV.redis0.k", "text", twice))
         assert "large" in refusal(put(wire, "$KV.redis0.k", '{"a":"1"}', HASH | {"HW-Tree": 1}))
+        as_copy = {"HW-Tree": 1, "HW-Copied-From": "old/0", "Nats-Expected-Last-Subject-Sequence": 1}
+        edited = '{"length":1,"tree":"AQ==","a":"1"}'
+        assert "large" in refusal(put(wire, "$KV.redis0.k", edited, HASH | as_copy))
         assert client.call("HGETALL", "k") == [b"name", b"Ada"]
 
         for kind, value, (command, reply) in GOOD:
