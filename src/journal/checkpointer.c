@@ -508,6 +508,17 @@ static void ask_worker(Saving *saving) {
     worker_post(store->all[0], store->all[saving->worker], &saving->mail);
 }
 
+/* A restore must know where the checkpoint began, which a floor that is held back does not tell. */
+static void add_traces(const Checkpointer *checkpointer, States *states) {
+    State traces = {.group = CHECKPOINT_TRACES, .index = checkpointer->begun};
+
+    if (log_traces_save(checkpointer->store->log, &traces.bytes) ||
+        checkpointer->floor < checkpointer->begun || checkpointer->kept.groups.len)
+        vec_push(states, traces);
+    else
+        buf_done(&traces.bytes);
+}
+
 static void on_saved(Worker *here, Mail *mail) {
     (void)here;
     Saving *saving = (Saving *)mail;
@@ -527,10 +538,7 @@ static void on_saved(Worker *here, Mail *mail) {
     checkpointer->retained = saving->retained;
     checkpointer->state_bytes = saving->bytes;
     store_space_note_checkpoint(checkpointer->store->space, saving->bytes);
-    State traces = {.group = CHECKPOINT_TRACES};
-    log_traces_save(checkpointer->store->log, &traces.bytes);
-    if (traces.bytes.len)
-        vec_push(&states, traces);
+    add_traces(checkpointer, &states);
     vec_push(&states, ((State){.group = CHECKPOINT_REPLICAS, .bytes = saving->replicas}));
     Status saved = OK;
     if (saving->has_failed) {

@@ -23,8 +23,8 @@ void checkpoint_encrypt(CheckpointWriter *writer, const Cipher *cipher);
 /* A group's id of its own: what this store knows of its replicas (store/format/replica_record.h).
  * Versions that do not know them refuse a checkpoint with it. */
 #define CHECKPOINT_REPLICAS UINT32_MAX
-/* This id holds the log's traces (store/log/log_traces.h). Other versions take it for a deleted
- * group. */
+/* This id holds the log's traces (store/log/log_traces.h). Its index is where the log stood
+ * when the checkpoint began, or 0 before release 0.7.0. Without it, that place is the floor. */
 #define CHECKPOINT_TRACES (UINT32_MAX - 1)
 /* Copies state. */
 void checkpoint_add(CheckpointWriter *writer, uint32_t group, uint64_t index, Slice state);

@@ -223,15 +223,15 @@ static LogTrace parse_trace(const char *bytes) {
                       .has_blobs = kinds & SAVED_BLOBS};
 }
 
-void log_traces_save(Log *log, Buf *out) {
+bool log_traces_save(Log *log, Buf *out) {
     LogTraces *traces = log->traces;
     uint64_t number;
     void *value;
     lock_take(&traces->lock);
-    if (traces->erasers.len || traces->segments.len || log_has_pending_erasures(log)) {
-        bytes_append_u64(out, traces->erasers.len);
-        bytes_append_u64(out, log_has_pending_erasures(log));
-    }
+    const bool is_pending = log_has_pending_erasures(log);
+    const bool has_any = traces->erasers.len || traces->segments.len || is_pending;
+    bytes_append_u64(out, traces->erasers.len);
+    bytes_append_u64(out, is_pending);
     for (size_t at = 0; map64_next(&traces->erasers, &at, &number, &value);) {
         bytes_append_u64(out, number);
         bytes_append_u64(out, (uintptr_t)value - 1);
@@ -244,6 +244,7 @@ void log_traces_save(Log *log, Buf *out) {
         write_trace(out, segment->erased);
     }
     lock_give(&traces->lock);
+    return has_any;
 }
 
 Status log_traces_load(Log *log, Slice saved) {

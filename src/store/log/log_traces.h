@@ -49,8 +49,9 @@ uint64_t log_begin_erasing(Log *log, SegmentNumbers *out_due);
 /* All up to that one are done. */
 void log_end_erasing(Log *log, uint64_t erasure);
 
-/* For a checkpoint, after all groups were saved. Appends nothing when there is nothing to keep. */
-void log_traces_save(Log *log, Buf *out);
+/* For a checkpoint, after all groups were saved. False: nothing needs to be kept, though what
+ * it has appended can be loaded. */
+bool log_traces_save(Log *log, Buf *out);
 /* ERR_CORRUPT. */
 MUST_CHECK Status log_traces_load(Log *log, Slice saved);
 

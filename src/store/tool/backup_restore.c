@@ -252,6 +252,7 @@ typedef struct Suits {
     Restoring *restoring;
     bool is_early; /* the checkpoint is known to be older than the point */
     bool is_good;
+    LogPosition begun; /* the log's head then; 0: the checkpoint does not say */
 } Suits;
 
 /* A stream may be saved between the steps of an entry, under the index before it
@@ -265,6 +266,8 @@ static bool has_begun_next(const Restoring *restoring, uint32_t group, Slice sta
 static void on_state(void *cookie, uint32_t group, uint64_t index, Slice state) {
     Suits *suits = cookie;
     uint64_t after = (uintptr_t)map64_get(&suits->restoring->after, group);
+    if (group == CHECKPOINT_TRACES)
+        suits->begun = index;
     if (after && index >= after)
         suits->is_good = false;
     if (index + 1 == after && !suits->is_early && has_begun_next(suits->restoring, group, state))
@@ -302,8 +305,9 @@ static Status choose_checkpoint(Restoring *restoring) {
                             is_cut ? on_state : NULL, &suits, &floor) != OK)
             continue;
         bool was_finished = is_finished || suits.is_early;
-        is_finished |= floor <= cut;              /* the older ones were, before this one began */
-        bool began_later = is_cut && floor > cut; /* it may hold notes, which have no index */
+        const LogPosition begun = suits.begun ? suits.begun : floor;
+        is_finished |= begun <= cut;              /* the older ones were, before this one began */
+        bool began_later = is_cut && begun > cut; /* it may hold notes, which have no index */
         if (!suits.is_good || !was_finished || began_later ||
             is_ahead_of_log(restoring, scan->checkpoints.at[i], floor))
             continue;

@@ -507,6 +507,37 @@ static void a_checkpoint_that_may_know_a_later_move_is_not_taken(void **state) {
     restore_at(1500, 2, 1);
 }
 
+/* Its floor is held back, as by an entry that waits for its commit. */
+static void put_held_checkpoint(uint64_t generation, LogPosition floor) {
+    static const char no_traces[16];
+    CheckpointWriter *writer = checkpoint_begin(rig.store, generation);
+    checkpoint_encrypt(writer, log_cipher(rig.log));
+    checkpoint_add(writer, 0, 0, LIT("catalogue"));
+    checkpoint_add(writer, 1, rig.index, LIT("state"));
+    checkpoint_add(writer, CHECKPOINT_TRACES, log_head(rig.log),
+                   slice_from(no_traces, sizeof no_traces));
+    assert_int_equal(checkpoint_finish(writer, floor, &(LogPosition){0}), OK);
+}
+
+/* No entry follows the point, so neither an index nor the floor shows that the last two checkpoints
+ * know a move. That comes at once, or after an hour. */
+static void a_later_checkpoint_of_an_idle_store_is_not_taken_for_its_floor(void **state) {
+    (void)state;
+    const int64_t hour_ns = 3600ll * 1000000000;
+    put(1000, LIT("a"));
+    const LogPosition floor = log_head(rig.log);
+    put_checkpoint(1);
+    (void)back_up();
+    put_note(RECORD_REPLICA, 2000);
+    put_note(RECORD_REPLICA, hour_ns);
+    put_note(RECORD_MOVED, 0);
+    put_held_checkpoint(2, floor);
+    put_held_checkpoint(3, floor);
+    (void)back_up();
+    restore_at(1500, 2, 1);
+    restore_at(2500, 3, 0);
+}
+
 static void check_file(const char *dir, const char *name, Slice want) {
     char *bytes = NULL;
     size_t len = 0;
@@ -765,6 +796,7 @@ int main(void) {
         TEST(a_store_that_was_set_back_is_refused_by_its_target_for_good),
         TEST(a_members_store_is_cut_before_a_note),
         TEST(a_checkpoint_that_may_know_a_later_move_is_not_taken),
+        TEST(a_later_checkpoint_of_an_idle_store_is_not_taken_for_its_floor),
         TEST(index_runs_are_taken_along_and_brought_back),
         TEST(an_index_file_that_is_cut_does_not_replace_its_copy),
         TEST(an_index_file_that_is_being_written_is_left_out),

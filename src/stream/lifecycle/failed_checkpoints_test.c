@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "io/clock.h"
+#include "journal/offline.h"
 #include "rig/world.h"
 #include "rig/wrap.h"
 #include "sim/disk_sim.h"
@@ -108,10 +109,35 @@ static void they_do_so_with_a_sync_interval_too(void **state) {
     }
 }
 
+static void note_beginning(void *begun, uint32_t group, uint64_t index, Slice state) {
+    if (group == CHECKPOINT_TRACES)
+        *(LogPosition *)begun = index;
+}
+
+/* A restore to an earlier time must not take it. */
+static void a_checkpoint_whose_floor_is_held_back_tells_where_it_began(void **state) {
+    LogPosition floor, begun = 0;
+    failure = FAILS_NOT;
+    world_new();
+    world_open();
+    journal_keep_floor(world.all[0]->journal, true);
+    (void)succeed("$JS.API.STREAM.CREATE.S", "{\"name\":\"S\"}");
+    put("S", 100);
+    const LogPosition head = log_head(journal_log(world.all[0]->journal));
+    try_checkpoint();
+    assert_int_equal(checkpoint_load(world.options.journal.log.dir, NULL, note_beginning, &begun,
+                                     &(uint64_t){0}, &floor, &(unsigned){0}, &(bool){0}),
+                     OK);
+    assert_true(floor < head);
+    assert_int_equal(begun, head);
+    world_done();
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(moved_messages_outlast_failed_checkpoints),
         cmocka_unit_test(they_do_so_with_a_sync_interval_too),
+        cmocka_unit_test(a_checkpoint_whose_floor_is_held_back_tells_where_it_began),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
