@@ -126,6 +126,21 @@ static void deleted_and_expired_keys_are_not_kept(void **state) {
     rig_free(rig);
 }
 
+static void a_list_of_keys_ends_though_its_last_key_expires(void **state) {
+    (void)state;
+    for (size_t i = 0; i < 2; i++) {
+        begin_named("KV_b", storages[i], 5, ",\"max_age\":1000000000");
+        store("ab");
+        assert_int_equal(watch("{" ORDERED "," LASTS ",\"headers_only\":true," IN_MEMORY "}"), 2);
+        rig_advance_ms(rig, 1500);
+        assert_int_equal(rig->stream->state.messages, 0);
+        rig_sub(rig, "d");
+        sent("d s.b 1.2.1.0 {Nats-Msg-Size: 1}\n");
+        assert_null(rig_consumer(rig, "W")->listing);
+        rig_free(rig);
+    }
+}
+
 static void kept_values_are_fetched_and_then_let_go(void **state) {
     (void)state;
     begin(1);
@@ -339,6 +354,7 @@ int main(void) {
         cmocka_unit_test(an_object_that_is_replaced_comes_in_its_place),
         cmocka_unit_test(other_streams_deliver_only_live_messages),
         cmocka_unit_test(deleted_and_expired_keys_are_not_kept),
+        cmocka_unit_test(a_list_of_keys_ends_though_its_last_key_expires),
         cmocka_unit_test(kept_values_are_fetched_and_then_let_go),
         cmocka_unit_test(a_purge_of_one_key_passes_no_other),
         cmocka_unit_test(nothing_stays_pinned),

@@ -141,6 +141,13 @@ static bool is_overwritten(const Stream *stream, uint64_t seq, const MsgSlot *sl
     return next > upto && !msg_index_get(stream->index, next)->is_tombstone;
 }
 
+/* Clients wait for a key with nothing pending behind it, and nats.js 2 does so for ever. A marker
+ * that replaces the key ends the list in its place. */
+static bool ends_list_of_keys(const Consumer *consumer, uint64_t seq, const MsgSlot *slot) {
+    return consumer->listing->left == 1 && consumer_config(consumer)->headers_only &&
+           slot->subject && !subject_chain_next(consumer_stream(consumer)->index, seq, slot);
+}
+
 /* False: the server has no room for the message. */
 static bool charge_for(Listing *listing, const MsgSlot *slot) {
     const MemoryRoom room = journal_memory_room(listing->kept.js->journal);
@@ -162,7 +169,8 @@ bool listing_keep(Consumer *consumer, uint64_t seq, Slice subject) {
     if (seq > listing->upto)
         return false;
     const MsgSlot slot = *msg_index_get(stream->index, seq);
-    if (!is_overwritten(stream, seq, &slot, listing->upto)) {
+    if (!is_overwritten(stream, seq, &slot, listing->upto) &&
+        !ends_list_of_keys(consumer, seq, &slot)) {
         count_down(consumer);
         return false;
     }

@@ -5,6 +5,7 @@
  * behind it. A key that is overwritten before its turn would come too late for the former. So the
  * listing keeps the overwritten message and delivers it in its place, and its deliveries count only
  * its own messages as pending. Sequences still ascend, so a client may resume behind any of them.
+ * A list of keys, which has no values, also keeps its last key if that expires before its turn.
  *
  * Consumer.num_pending includes the kept messages. A listing ends with its last message. It gives
  * up, with a warning, if the server needs the room or the client has stopped reading. */
