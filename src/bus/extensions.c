@@ -5,6 +5,7 @@
 #include "proto/bucket.h"
 #include "proto/headers.h"
 #include "proto/json.h"
+#include "proto/json_subject.h"
 #include "proto/subject.h"
 
 static const Slice plain_api = LIT("$JS.API."), want_current = LIT("HW-Want-Current"),
@@ -89,7 +90,11 @@ static const JsonSchema txn_schema = JSON_SCHEMA("Transaction", txn_rows),
 static Named read_body(const Use *use, const JsonSchema *schema) {
     Named named = {0};
     Status status = json_read(use->body, schema, JSON_LOOSE, use->from->home->turn, &named, NULL);
-    return status == OK ? named : (Named){0};
+    if (status != OK)
+        return (Named){0};
+    named.subject = json_subject_of(named.subject, use->from->home->turn);
+    named.filter = json_subject_of(named.filter, use->from->home->turn);
+    return named;
 }
 
 /* ---- the standard requests ---- */
@@ -211,11 +216,10 @@ static Verdict decide_txn(Use *use) {
     const Named named = read_body(use, &txn_schema);
     for (use->op = 0; use->op < named.op_count; use->op++) {
         const Named *op = &named.ops[use->op];
-        const Slice subject = op->bucket.len
-                                  ? bucket_kv_subject(use->from->home->turn, op->bucket, op->key)
-                                  : op->subject;
-        use->stream =
-            op->bucket.len ? bucket_kv_stream(use->from->home->turn, op->bucket) : op->stream;
+        Arena *turn = use->from->home->turn;
+        const Slice subject = json_subject_of(
+            op->bucket.len ? bucket_kv_subject(turn, op->bucket, op->key) : op->subject, turn);
+        use->stream = op->bucket.len ? bucket_kv_stream(turn, op->bucket) : op->stream;
         if (slice_equal(op->op, LIT("check")) &&
             (may_ask(use, msg_get, all) || may_ask(use, direct_get, subject)))
             continue;

@@ -2,6 +2,7 @@
 
 #include "proto/json.h"
 #include "proto/json_members.h"
+#include "proto/json_subject.h"
 #include "proto/subject.h"
 #include "stream/index/subject_order.h"
 
@@ -63,7 +64,7 @@ static void on_page_of_messages(void *cookie, const Answer *answer) {
     Answer loaded;
     Slice key;
 
-    /* JSON changes a subject that is no UTF-8, so a page might lead back to an earlier one. */
+    /* Before 0.7.0, a page that ends with a subject that is no UTF-8 may lead back. */
     scan->has_pages = subject_order_compare(answer->last_key, buf_slice(&scan->last_key)) > 0;
     buf_clear(&scan->last_key);
     buf_append(&scan->last_key, answer->last_key);
@@ -83,8 +84,8 @@ static void on_page_of_messages(void *cookie, const Answer *answer) {
 static void load_page(Scan *scan) {
     Buf body = {0};
     buf_append_char(&body, '{');
-    json_add_text(&body, "filter", buf_slice(&scan->filter));
-    json_add_text(&body, "after", buf_slice(&scan->last_key));
+    json_add_subject_unless_empty(&body, "filter", buf_slice(&scan->filter));
+    json_add_subject_unless_empty(&body, "after", buf_slice(&scan->last_key));
     json_add_u64(&body, "limit", PAGE_MESSAGES);
     buf_append_lit(&body, ",\"values\":true,\"deleted\":true}");
     job_call(scan->job, on_page_of_messages, scan, buf_slice(&body), "HW.KEYS.%s", scan->stream);

@@ -8,6 +8,7 @@
 #include "proto/base64.h"
 #include "proto/bucket.h"
 #include "proto/json_members.h"
+#include "proto/json_subject.h"
 #include "proto/subject.h"
 #include "proto/timefmt.h"
 #include "stream/call/call.h"
@@ -106,7 +107,7 @@ static void finish(KeysWalk *walk) {
         buf_append(&out, walk->has_more ? LIT("true") : LIT("false"));
         if (walk->has_more) {
             buf_append_lit(&out, ",\"last\":");
-            json_write_string(&out, buf_slice(&walk->after));
+            json_write_subject(&out, buf_slice(&walk->after));
         }
     }
     buf_append_lit(&out, ",\"last_seq\":");
@@ -173,11 +174,11 @@ static void write_key(KeysWalk *walk, Slice subject, uint64_t seq, const MsgSlot
     if (out->len)
         buf_append_char(out, ',');
     if (!walk->body.values && !walk->body.revisions) {
-        json_write_string(out, subject);
+        json_write_subject(out, subject);
         return;
     }
     buf_append_lit(out, "{\"key\":");
-    json_write_string(out, subject);
+    json_write_subject(out, subject);
     buf_append_lit(out, ",\"seq\":");
     buf_append_u64(out, seq);
     buf_append_lit(out, ",\"time\":\"");
@@ -230,7 +231,7 @@ static Step list_folder(KeysWalk *walk, Slice folder) {
 
     if (!walk->body.count_only) {
         buf_printf(out, "%s%s", out->len ? "," : "", is_object ? "{\"key\":" : "");
-        json_write_string(out, folder);
+        json_write_subject(out, folder);
         buf_append(out, is_object ? LIT("}") : LIT(""));
     }
     walk->count++;
@@ -441,6 +442,14 @@ static void list_objects(KeysWalk *walk) {
     walk_free(walk);
 }
 
+static void read_subjects(KeysBody *body, Arena *arena) {
+    Slice *const subjects[] = {&body->filter, &body->prefix, &body->contains,
+                               &body->after,  &body->from,   &body->to};
+
+    for (size_t i = 0; i < sizeof subjects / sizeof subjects[0]; i++)
+        *subjects[i] = json_subject_of(*subjects[i], arena);
+}
+
 void api_on_hw_keys(ApiCall *call) {
     Stream *stream = api_call_stream(call);
     if (stream && !stream->config->allow_direct && hw_call_is_limited(call)) {
@@ -486,6 +495,7 @@ void api_on_hw_keys(ApiCall *call) {
         list_objects(walk);
         return;
     }
+    read_subjects(&walk->body, walk->arena);
     walk->body.revisions |= walk->body.expiry;
     walk->literal = common_begin(&walk->body);
     buf_append(&walk->after, walk->body.after);

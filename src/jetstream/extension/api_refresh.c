@@ -2,6 +2,7 @@
 #include "jetstream/extension/hw_api.h"
 #include "jetstream/extension/lease.h"
 #include "jetstream/extension/stream_refresh.h"
+#include "proto/json_subject.h"
 #include "proto/subject.h"
 #include "stream/call/call.h"
 #include "stream/message/stream_subjects.h"
@@ -40,6 +41,7 @@ void api_on_hw_touch(ApiCall *call) {
 
     if (!api_read_body(call, &refresh_schema, JSON_STRICT, &body))
         return;
+    body.subject = json_subject_of(body.subject, api_arena(call));
     Stream *stream = api_call_stream(call);
     if (!stream) {
         api_reply_error(call, api_error(JSStreamNotFoundErr));

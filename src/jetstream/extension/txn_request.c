@@ -4,6 +4,7 @@
 #include "proto/bucket.h"
 #include "proto/headers.h"
 #include "proto/json.h"
+#include "proto/json_subject.h"
 #include "proto/subject.h"
 #include "stream/call/call.h"
 #include "stream/call/misspelt_fields.h"
@@ -94,8 +95,9 @@ static Slice stream_of(Arena *arena, const OpRow *row) {
 }
 
 static Slice subject_of(Arena *arena, const OpRow *row) {
-    return row->bucket.len ? bucket_kv_subject(arena, row->bucket, row->key)
-                           : arena_copy(arena, row->subject);
+    return json_subject_of(row->bucket.len ? bucket_kv_subject(arena, row->bucket, row->key)
+                                           : arena_copy(arena, row->subject),
+                           arena);
 }
 
 /* What is wrong, or NULL. */

@@ -10,6 +10,7 @@
 #include "proto/base64.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
+#include "proto/json_subject.h"
 #include "stream/call/jetstream_root.h"
 
 /* A request that nobody has heard is published again this often, until its time is over: a stream
@@ -80,12 +81,15 @@ void answer_parse(Slice json, Arena *arena, Answer *out) {
     if (json_read(json, &ANSWER_SCHEMA, JSON_LOOSE, arena, out, NULL) != OK ||
         !decode(&out->headers, arena) || !decode(&out->payload, arena))
         *out = (Answer){.error = LIT("invalid answer from JetStream")};
+    out->last_key = json_subject_of(out->last_key, arena);
 }
 
 bool answer_parse_key(Slice json, Arena *arena, Answer *out) {
     *out = (Answer){0};
-    return json_read(json, &KEY_SCHEMA, JSON_LOOSE, arena, out, NULL) == OK &&
-           out->error.len == 0 && decode(&out->headers, arena) && decode(&out->payload, arena);
+    if (json_read(json, &KEY_SCHEMA, JSON_LOOSE, arena, out, NULL) != OK)
+        return false;
+    out->subject = json_subject_of(out->subject, arena);
+    return out->error.len == 0 && decode(&out->headers, arena) && decode(&out->payload, arena);
 }
 
 /* $JS.ACK.[<domain>.<account>.]<stream>.<consumer>.<count>.<seq>.<consumer seq>.<time>.<pending> */
