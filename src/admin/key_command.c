@@ -1,11 +1,13 @@
 #include "admin/key_command.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "admin/admin_connect.h"
 #include "admin/key_redis_url.h"
+#include "admin/secret_file.h"
 #include "base/mem.h"
 #include "io/disk.h"
 #include "io/process.h"
@@ -16,7 +18,7 @@
 #include "proto/timefmt_period.h"
 
 enum { EXIT_NOT_ENFORCED = 1, EXIT_NOT_DONE = 2 };
-enum { CODE_NO_JETSTREAM = 10039, CODE_NEEDS_SYSTEM = 19300 };
+enum { CODE_NO_JETSTREAM = 10039, CODE_NEEDS_SYSTEM = 19300, CODE_KEY_EXISTS = 19302 };
 enum { SECRET_FILE_BYTES_MAX = 4096 };
 
 typedef struct KeyCommand {
@@ -24,6 +26,7 @@ typedef struct KeyCommand {
     const char *name, *json;
     const Arguments *arguments;
     json_t *request; /* what the flags say */
+    SecretFile out;
 } KeyCommand;
 
 typedef struct Verb {
@@ -61,6 +64,15 @@ static json_t *call(KeyCommand *command, const char *verb, json_t *body) {
     else if (side->code == CODE_NO_JETSTREAM)
         side_fail(side, "stored S3 keys need cluster level 10, and key update and key rotate level "
                         "11: upgrade all servers");
+    else if (side->code == CODE_KEY_EXISTS)
+        side_fail(
+            side,
+            "a key named \"%s\" exists, and is unchanged. Choose another name, or replace its "
+            "grants with `holdwater key update %s`. If its secret is lost, get a new one with "
+            "`holdwater key rotate %s --keep 1h --out FILE`",
+            command->name, command->name, command->name);
+    else if (side->code) /* the server's reason, without the subject of the request */
+        buf_consume(side->error, slice_find(buf_slice(side->error), ' ') + 1);
     return answer;
 }
 
@@ -626,18 +638,43 @@ static int fail(KeyCommand *command) {
     return EXIT_NOT_DONE;
 }
 
-static int run_verb(KeyCommand *command, const Verb *verb) {
-    if (verb->read_flags && !verb->read_flags(command))
-        return fail(command);
-    json_auto_t *result = admin_connect(&command->admin, ADMIN_SYSTEM) ? verb->run(command) : NULL;
-    if (!result)
-        return fail(command);
+/* The file is made first, so that no secret is issued that has nowhere to go. */
+static bool create_out_file(KeyCommand *command) {
+    const char *path = flag_text(command->arguments, "out");
+
+    if (!path || secret_file_create(&command->out, path))
+        return true;
+    if (errno == EEXIST)
+        buf_printf(&command->admin.error,
+                   "%s exists, and may have the only copy of a secret. Nothing was changed: give "
+                   "--out another file",
+                   path);
+    else
+        buf_printf(&command->admin.error, "cannot create %s: %s. Nothing was changed", path,
+                   strerror(errno));
+    return false;
+}
+
+static bool print_result(KeyCommand *command, const Verb *verb, json_t *result) {
+    if (!secret_file_take_output(&command->out))
+        return false;
     if (command->json)
         print_json(result);
     else
         verb->print(result);
-    if (fflush(stdout) != 0 || ferror(stdout)) {
+    return fflush(stdout) == 0 && !ferror(stdout) && secret_file_finish(&command->out);
+}
+
+static int run_verb(KeyCommand *command, const Verb *verb) {
+    if ((verb->read_flags && !verb->read_flags(command)) || !create_out_file(command))
+        return fail(command);
+    json_auto_t *result = admin_connect(&command->admin, ADMIN_SYSTEM) ? verb->run(command) : NULL;
+    if (!result)
+        return fail(command);
+    if (!print_result(command, verb, result)) {
         perror("holdwater key: the request succeeded, but its result could not be written");
+        if (json_object_get(result, "secret_key"))
+            (void)fputs("For another secret, run `holdwater key rotate`.\n", stderr);
         return EXIT_NOT_DONE;
     }
     const json_t *warnings = json_object_get(result, "warnings");
@@ -657,6 +694,7 @@ int key_command_run(const Arguments *arguments) {
     for (size_t i = 0; i < sizeof VERBS / sizeof VERBS[0]; i++)
         if (strcmp(VERBS[i].word, arguments->command->if_word) == 0)
             exit_code = run_verb(&command, &VERBS[i]);
+    secret_file_close(&command.out);
     admin_close(&command.admin);
     (void)nats_CloseAndWait(SIDE_CLOSE_MS);
     json_decref(command.request);

@@ -75,6 +75,7 @@ admin_sources = files(
   'restore/stream_rename.c',
   'restore/stream_restore.c',
   'restore_upload.c',
+  'secret_file.c',
   'server_program.c',
   'side.c',
   'side_open.c',

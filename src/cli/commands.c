@@ -14,6 +14,8 @@
 #define OPERATOR_DIR_FLAG \
     {"operator-dir", "DIR", "The folder \"operator\" that init wrote (HOLDWATER_OPERATOR_DIR)"}
 #define SERVER_FLAG {"server", "URLS", "Where to connect, separated by commas (NATS_URL)"}
+#define SECRET_OUT_FLAG \
+    {"out", "FILE", "Write the secret to this new file, which only you can read. It never overwrites"}
 #define ASK_FLAGS {"dry-run", NULL, "Only show what it would do"}, {"force", NULL, "Do not ask"}
 #define TLS_FLAGS(prefix)                                  \
     {prefix "tlsca", "FILE", "The CA of the servers"},     \

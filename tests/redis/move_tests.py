@@ -247,7 +247,7 @@ def the_move_from_Redis_and_back_runs_as_printed(context):
         old.client.rpush("large:list", *[bytes(10_000)] * 110)
         said = run(copy, follow, verify, 'redis-cli -u "$OLD_URL" set changed:later yes', switch)
         assert "12 equal, 0 differ, 0 skipped" in said and "13 equal, 0 differ, 0 skipped" in said, said
-        url = run('. ./web.env; echo "$REDIS_URL"').strip()
+        url = run('. ./storefront.env; echo "$REDIS_URL"').strip()
         with redis.Redis.from_url(url, ssl_ca_certs=cluster.ca, protocol=2, socket_timeout=HANG_S) as new:
             assert contents(new) == contents(old.client)
             new.delete("changed:later", "small:set")

@@ -6,6 +6,7 @@ import os
 import re
 import subprocess
 import urllib.request
+from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
 from lib.cluster.rig import ask
@@ -198,6 +199,35 @@ def the_status_of_a_server_without_logins_has_its_Redis_port(context):
         assert "not supported" in client.call("PFADD", "k").text
         done = run_command(servers[0], "status")
         assert "Redis port of n1: 1 connection, 2 commands, 1 refused" in done.stdout, done
+
+
+@test(servers=(1,))
+def the_key_command_never_overwrites_a_secret(context):
+    def key(*words, code=0):
+        done = run_command(servers[0], "key", *words, NATS_USER="sys", NATS_PASSWORD="sys")
+        assert done.returncode == code and "$JS" not in done.stderr, done
+        return done.stdout + done.stderr
+
+    with context.start() as servers:
+        first, second = Path(servers[0].dir, "web.env"), Path(servers[0].dir, "new.env")
+        said = key("create", "web", "--redis", "web", "--out", first)
+        saved = first.read_text()
+        login = dict(line.split("=", 1) for line in saved.split())
+        assert login["NATS_PASSWORD"] not in said and first.stat().st_mode & 0o077 == 0
+
+        for words in ["create", "other", "--kv", "b:r"], ["rotate", "web", "--keep", "0"]:
+            assert "web.env exists" in key(*words, "--out", first, code=2)
+            assert "cannot create" in key(*words, "--out", first.parent / "no/new.env", code=2)
+        said = key("create", "web", "--kv", "b:r", "--out", second, code=2)
+        assert "key update web" in said and "key rotate web" in said and not second.exists(), said
+        assert "letters, digits" in key("create", "a/b", "--kv", "b:r", code=2)
+        assert first.read_text() == saved and "other" not in key("list")
+        with client_of(login["REDIS_URL"]) as client:
+            client.ok("SET", "k", "v")
+
+        key("rotate", "web", "--keep", "0", "--json", "--out", second)
+        with client_of(json.loads(second.read_text())["redis_url"]) as client:
+            assert client.call("GET", "k") == b"v"
 
 
 @test()

@@ -279,9 +279,9 @@ def the_production_part_of_the_S3_guide_runs_as_printed(context):
             servers.until_ready()
             (programs.folder / "bin/holdwater").symlink_to(context.binary)
             _, create, *rest = commands.splitlines()  # without init there is no env.sh
-            rest += ["holdwater key list", "holdwater key revoke web"]
+            rest += ["holdwater key list", "holdwater key revoke gallery"]
             script = f"""{create}
-                export $(cat web.env)
+                export $(cat gallery.env)
                 echo purr > cat.txt
                 rclone config create hw s3 provider=Other endpoint={server.s3_url} \
                     access_key_id=$AWS_ACCESS_KEY_ID secret_access_key=$AWS_SECRET_ACCESS_KEY
@@ -291,7 +291,7 @@ def the_production_part_of_the_S3_guide_runs_as_printed(context):
                 curl --silent --cacert $CA {server.s3_url}/photos/cat.txt
             """ + "\n".join(rest)
             output = programs.run("bash", "-euc", script, NATS_URL=f"nats://admin:sys@{server.client_url}", CA=certs["ca.pem"])
-            assert re.search(r"purr.*AccessDenied.*photos:rw.*Revoked key web", output, re.S), output
+            assert re.search(r"purr.*AccessDenied.*photos:rw.*Revoked key gallery", output, re.S), output
             assert output.count("Warning") == output.count("Warning: These do not exist yet") == 1, output
 
 
