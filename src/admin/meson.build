@@ -43,6 +43,7 @@ admin_sources = files(
   'redis/copy_large.c',
   'redis/copy_listing.c',
   'redis/copy_run.c',
+  'redis/hash_fields.c',
   'redis/key_set.c',
   'redis/kv_collections.c',
   'redis/kv_target.c',

@@ -109,6 +109,48 @@ def copy_redis_brings_every_type_and_verifies_it(context):
 
 
 @test(servers=(1,))
+def a_hash_keeps_the_order_of_its_fields_there_and_back(context):
+    with context.start(redis=DATABASES) as servers, Redis() as old, port_of(servers) as new:
+        hashes = {
+            b"cart": dict.fromkeys([b"tea", b"bread", b"milk"], 1),
+            b"binary": dict.fromkeys([b"z", b"\xff", b"a"], 1),
+            b"table": {b"%d" % n: "v" * 70 for n in range(20)},  # too long for Redis to keep its order
+        }
+        for key, fields in hashes.items():
+            old.client.hset(key, mapping=fields)
+        words = command(context, old.url, servers)
+        ends_with(0, words)
+        assert [new.hkeys(key) for key in hashes] == [old.client.hkeys(key) for key in hashes]
+
+        for client, key in (old.client, b"cart"), (new, b"binary"), (new, b"table"):
+            field, value = next(iter(client.hgetall(key).items()))
+            client.hdel(key, field), client.hset(key, field, value)
+        said = ends_with(1, [*words, "--verify"])
+        assert said.count("fields in another order") == 2 and "1 equal, 2 differ" in said, said
+        assert "2 written, 1 unchanged" in ends_with(0, words)
+        small = [[b"bread", b"milk", b"tea"], [b"z", b"\xff", b"a"]]
+        assert [new.hkeys("cart"), new.hkeys("binary")] == small
+
+        old.client.flushall()
+        url = f"redis://{USER}:{PASSWORD}@127.0.0.1:{servers[1].redis_port}"
+        subprocess.run([sys.executable, ROOT / "examples/python/back_to_redis.py", url, old.url], check=True, capture_output=True, timeout=HANG_S)
+        assert [old.client.hkeys("cart"), old.client.hkeys("binary")] == small
+        assert "3 equal, 0 differ" in ends_with(0, [*words, "--verify"])
+
+
+@test(servers=(1,))
+def the_fields_and_the_values_of_a_copied_hash_come_in_one_order(context):
+    with context.start(redis=DATABASES) as servers, Redis() as old, port_of(servers) as new:
+        old.client.hset("prices", mapping={f"item-{n}": f"item-{n}" for n in range(1000)})
+        ends_with(0, command(context, old.url, servers))
+        fields = new.hkeys("prices")
+        servers[0].stop(), servers[0].start()  # the leader keeps what it has just parsed
+        servers.until_ready()
+        with port_of(servers) as again:
+            assert again.hvals("prices") == fields
+
+
+@test(servers=(1,))
 def copy_redis_follows_a_large_list_and_never_shows_a_part_of_it(context):
     with context.start(conf=CONF, redis=DATABASES) as servers, Redis() as old, port_of(servers) as new:
         names = [b"%040d" % n for n in range(1500)]
@@ -178,7 +220,7 @@ def copy_redis_adds_headers_to_an_earlier_copy_and_names_consumer_groups(context
         old.client.set("session", "s", pxat=EXPIRES_MS)
         old.client.set("plain", "p")
         score = old.client.execute_command("ZRANGE", "scores", 0, -1, "WITHSCORES")[1]
-        values = {"cart": b'{"cups":"2","tea":"3"}', "scores": b'[["a","%b"]]' % score, "session": b"s", "plain": b"p"}
+        values = {"cart": b'{"tea":"3","cups":"2"}', "scores": b'[["a","%b"]]' % score, "session": b"s", "plain": b"p"}
         for key, value in values.items():
             expiry = {"Nats-TTL": "3600", "HW-Copied-Expiry": str(EXPIRES_MS)} if key == "session" else {}
             store(wire, f"$KV.cache.{key}", value, {"HW-Copied-From": f"127.0.0.1:{old.port}/0"} | expiry)

@@ -46,6 +46,7 @@ typedef struct Item {
     ReplicationId source_id;
     bool has_exact_expiry; /* Redis has told the time itself, and not only what is left of it. */
     CollectionType type;   /* It counts if the source has a type. */
+    bool has_no_order;     /* Redis keeps the fields of this hash in an order that may change */
     bool has_groups;       /* The stream has consumer groups. */
     /* A large collection is read and written by pages. Its summary takes the place of its value. */
     bool is_large, has_same_elements;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "admin/redis/copy_large.h"
+#include "admin/redis/hash_fields.h"
 #include "admin/redis/redis_pages.h"
 #include "base/mem.h"
 #include "proto/redis/redis_key.h"
@@ -81,6 +82,17 @@ static void fill_batch(Copy *copy) {
     buf_done(&kv_key);
 }
 
+static const char *difference_of_values(const Item *item) {
+    const Held *source = &item->source, *target = &item->target;
+
+    if (item->is_large ? item->has_same_elements : slice_equal(source->value, target->value))
+        return NULL;
+    if (item->is_large || !slice_equal(source->type, COLLECTION_TYPE_NAMES[COLLECTION_HASH]) ||
+        !hash_fields_are_same(source->value, target->value))
+        return "the bucket has another value";
+    return item->has_no_order ? NULL : "the bucket has its fields in another order";
+}
+
 /* NULL: both sides have the same. */
 static const char *difference(const Item *item) {
     const Held *source = &item->source, *target = &item->target;
@@ -89,8 +101,9 @@ static const char *difference(const Item *item) {
         return target->presence == KEY_PRESENT ? "only the bucket has it" : NULL;
     if (target->presence != KEY_PRESENT)
         return "the bucket does not have it";
-    if (item->is_large ? !item->has_same_elements : !slice_equal(source->value, target->value))
-        return "the bucket has another value";
+    const char *of_values = difference_of_values(item);
+    if (of_values)
+        return of_values;
     if (!slice_equal(source->type, target->type))
         return target->type.len ? "the bucket has another type" : "the bucket lacks its type";
     const int64_t tolerance_ms = item->has_exact_expiry ? 0 : EXPIRY_TOLERANCE_MS;

@@ -238,7 +238,8 @@ static int compare_names(const void *a, const void *b) {
     return slice_compare(((const Element *)a)->name, ((const Element *)b)->name);
 }
 
-/* This writes the same bytes for the same content, and leaves scores as Redis has printed them. */
+/* The elements get the order that the port gives them: a set is sorted, and a hash keeps that of
+ * its fields. Scores stay as Redis has printed them. */
 static void write_json(Buf *out, CollectionType type, const redisReply *reply) {
     const size_t width = walk_width(type), count = reply->elements / width;
     Element *elements = mem_alloc(reply->elements * sizeof *elements);
@@ -246,7 +247,7 @@ static void write_json(Buf *out, CollectionType type, const redisReply *reply) {
     for (size_t i = 0; i < count; i++)
         elements[i] = (Element){reply_text(reply->element[i * width]),
                                 reply_text(reply->element[i * width + width - 1])};
-    if (type == COLLECTION_HASH || type == COLLECTION_SET)
+    if (type == COLLECTION_SET)
         qsort(elements, count, sizeof *elements, compare_names);
     if (type == COLLECTION_ZSET)
         collection_json_write_pairs(out, elements, count);
@@ -447,6 +448,27 @@ static bool read_values(Reading *reading) {
     return read_window(reading, positions, count);
 }
 
+static bool is_whole_hash(const Item *item) {
+    return item->source.presence == KEY_PRESENT && !item->is_large && item->source.type.len &&
+           item->type == COLLECTION_HASH;
+}
+
+/* Only a small hash has the order in which it was written. Without an answer, the order counts. */
+static bool read_encodings(RedisLink *link, Batch *batch) {
+    for (const Item *item = batch->items; item < batch->items + batch->len; item++)
+        if (is_whole_hash(item))
+            REDIS_WRITE(&link->output, LIT("OBJECT"), LIT("ENCODING"), item->key);
+    for (Item *item = batch->items; item < batch->items + batch->len; item++) {
+        if (!is_whole_hash(item))
+            continue;
+        OWNED_REPLY *reply = redis_read_optional(link, "OBJECT ENCODING");
+        if (!reply)
+            return false;
+        item->has_no_order = slice_equal(reply_text(reply), LIT("hashtable"));
+    }
+    return true;
+}
+
 /* A quarter of the memory that Redis has left. */
 size_t reading_window_bytes(const RedisStatus *status) {
     const uint64_t share =
@@ -465,7 +487,7 @@ bool reading_run(Source *source, Batch *batch, size_t value_bytes_max) {
                        .window_bytes = reading_window_bytes(&source->status)};
     const bool is_read = read_types(&reading) && read_lengths(&reading) &&
                          read_memory_usage(&reading) && measure_by_pages(&reading) &&
-                         read_values(&reading) &&
+                         read_values(&reading) && read_encodings(&source->link, batch) &&
                          read_exact_expiries(source, batch->items, batch->len);
 
     for (size_t i = 0; i < batch->len; i++) {

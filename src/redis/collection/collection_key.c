@@ -39,8 +39,11 @@ static bool load_json(Collection *collection, Slice json) {
     Arena *arena = unit_arena(collection->unit);
 
     collection->added_bytes = json.len;
-    if (json.len > 2 * (size_t)COLLECTION_SMALL_BYTES_MAX)
+    if (json.len > 2 * (size_t)COLLECTION_SMALL_BYTES_MAX) {
+        /* The seed orders the names, and HKEYS and HVALS must agree on their order. */
+        collection->seed = hash_checksum(json.ptr, json.len);
         collection_index(collection);
+    }
     return collection_json_read(json, collection->type, arena, load_element, collection,
                                 &collection->last_id);
 }
