@@ -171,6 +171,12 @@ def an_import_names_a_bad_line_and_takes_files_as_people_save_them(context):
             b'{"value":"1"}': 'no "key"',
             b'{"key":"b c","value":"1"}': "blank",
             b'{"key":"b.>","value":"1"}': "wildcard",
+            b'{"key":"user:1","value":"1"}': 'add --redis-keys or write it as "user.1"',
+            '{"key":"zoë@example.org","value":"1"}'.encode(): '"zo=C3=AB=40example=2Eorg"',
+            b'{"key":"b","key_base64":"Yg==","value":"1"}': "needs either",
+            b'{"key":"b","value":"{\\"tea\\":3}","headers":["HW-Type: hash"]}': "HW-Type is hash",
+            b'{"key":"b","value":"[]","headers":["HW-Type: list"]}': "HW-Type is list",
+            b'{"key":"b","value":"[\\"a\\"]","headers":["HW-Type: queue"]}': "HW-Type must be",
             b'{"key":"b","value":"1","expires":"2100-01-01 00:00"}': "with its zone",
             b'{"key":"b","value":"1","headers":["Nats-Rollup: all"]}': "the server's",
             b'{"key":"b","value":"1","headers":["A: 1\\r\\nB: 2"]}': "one line",
@@ -192,6 +198,47 @@ def an_import_names_a_bad_line_and_takes_files_as_people_save_them(context):
         two = GOOD + GOOD.replace(b'"a"', b'"b"')
         assert re.search("b of line 2 was not stored: .*maximum bytes", bucket(server, "import", "small", stdin=two, code=2).stderr)
         assert "has evicted" in bucket(server, "import", "cache", stdin=two, code=1).stdout
+
+
+@test()
+def an_import_takes_the_names_of_Redis_when_it_is_told(context):
+    with serving(context, b={}) as (server, wire):
+        lines = as_lines({"key": key, "value": "v"} for key in ("user:1", "a b.c", "", "zoë"))
+        assert "Imported 4 keys into b.\n" == bucket(server, "import", "b", "--redis-keys", file_with(server, lines)).stdout
+        assert set(entries(wire, "b")) == {"user.1", "a=20b=2Ec", "=", "zo=C3=AB"}
+        export = bucket(server, "export", "b").stdout.encode()
+        assert "leave out --redis-keys" in bucket(server, "import", "b", "--redis-keys", stdin=export, code=2).stderr
+
+
+@test()
+def keys_that_are_not_UTF_8_are_listed_exported_and_imported(context):
+    keys = sorted([b"n\xe4me", b"n\xf6me", b"n\xff.a", b"n\xff.b", "näme".encode(), "n\ufffdE4me".encode(), b"z"])
+    with serving(context, old=TTLS, new={"max_msgs_per_subject": 5}) as (server, wire):
+        for number, key in enumerate(keys):
+            wire.send(b"PUB $KV.old.%b 1\r\n%d\r\n" % (key, number))
+        until(lambda: state(wire, "old")["messages"] == len(keys))
+
+        names = [""]
+        for _ in keys:
+            page = wire.api("HW.KEYS.KV_old", {"limit": 1, "after": names[-1]})
+            names += page["keys"]
+            assert page.get("last", names[-1]) == names[-1]
+        assert len(set(names[1:])) == len(keys) and not page["more"] and names[2] == "$KV.old.n\ufffdE4me", names
+        folder = wire.api("HW.KEYS.KV_old", {"prefix": "$KV.old.", "folders": True})["keys"][-2]
+        for request in {"prefix": folder}, {"filter": folder + "*"}, {"from": folder, "to": names[-1]}:
+            assert wire.api("HW.KEYS.KV_old", request)["keys"] == names[-3:-1]
+
+        export = bucket(server, "export", "old").stdout
+        lines = [json.loads(line) for line in export.splitlines()[1:-1]]
+        assert [line["key"].encode() if "key" in line else base64.b64decode(line["key_base64"]) for line in lines] == keys
+        assert "Redis clients do not find" in bucket(server, "import", "new", stdin=export.encode()).stdout
+        assert f"no new revision: {len(keys)}" in bucket(server, "import", "new", stdin=export.encode()).stdout
+        assert bucket(server, "export", "new").stdout.splitlines()[1:] == export.splitlines()[1:]
+
+        assert "error" not in wire.api("HW.TOUCH.KV_old", {"subject": names[-2], "ttl": "1h"})
+        delete = {"op": "delete", "bucket": "old", "key": names[2].removeprefix("$KV.old.")}
+        assert "error" not in wire.api("HW.TXN", {"ops": [delete]})
+        assert wire.api("HW.KEYS.KV_old")["keys"] == [names[1], *names[3:]]
 
 
 @test()
@@ -218,14 +265,12 @@ def entries_of_an_unknown_kind_are_reported(context):
         put(wire, "old.queue", b"[]", {"HW-Type": "graph"})
         put(wire, "old.merged", b"2", {"KV-Operation": "MERGE"})
         wire.request("pages.1", b"3")
-        wire.send(b"PUB $KV.old.n\xe4me 1\r\n4\r\n")
-        until(lambda: state(wire, "old")["messages"] == 5)
 
         done = bucket(server, "export", "old", code=1)
         assert set(keys_of(done.stdout)) == {"plain"}
-        for text in "queue: this version does not know its kind, graph", "MERGE", "pages.1", "not UTF-8", "left out: 4":
+        for text in "queue: this version does not know its kind, graph", "MERGE", "pages.1", "left out: 3":
             assert text in done.stderr, done.stderr
-        assert "had left out: 4" in bucket(server, "import", "new", stdin=done.stdout.encode(), code=1).stdout
+        assert "had left out: 3" in bucket(server, "import", "new", stdin=done.stdout.encode(), code=1).stdout
         assert "does not know: 3 (" in bucket(server, "list", "old").stdout
         assert "of the unknown kind graph" in bucket(server, "history", "old", "queue").stdout
 

@@ -12,6 +12,7 @@
 #include "admin/bucket/progress.h"
 #include "cli/printable.h"
 #include "io/clock.h"
+#include "proto/redis/typed_value.h"
 
 enum {
     WRITE_BYTES = 64 * 1024,
@@ -51,12 +52,15 @@ static void write_obstacle(Buf *out, const KeyEntry *entry, bool is_key, Slice o
     else if (entry->is_damaged)
         buf_append_lit(out, "its value is damaged");
     else if (entry->is_garbled)
-        buf_append_lit(out, "its name is not UTF-8");
+        buf_append_lit(out, "its name is not UTF-8, which servers before 0.7.0 cannot list");
     else if (kind.len)
         buf_printf(out, "this version does not know its kind, %.*s", SLICE_ARG(kind));
     else if (tree.len)
         buf_printf(out, "it is a large %.*s, which no line can hold. Backups keep it",
                    SLICE_ARG(tree));
+    else if (typed_value_find_fault(own_headers, entry->value))
+        buf_append_lit(
+            out, "its value is not what its header HW-Type says, so an import would refuse it");
     else if (!key_line_takes_headers(own_headers))
         buf_append_lit(out, "one of its headers is not plain text");
 }

@@ -199,7 +199,10 @@ static int show_history(Side *side, const Arguments *arguments) {
 int bucket_history_run(const Arguments *arguments) {
     const Slice key = slice_of_text(arguments->words.at[1]);
 
-    if (!subject_is_literal(key) || !utf8_is_valid(key))
+    if (!utf8_is_valid(key))
+        return arguments_refuse(arguments, "KEY must be UTF-8. `holdwater bucket export` has the "
+                                           "present values of other keys");
+    if (!subject_is_literal(key))
         return arguments_refuse(arguments,
                                 "KEY must be one whole key, without wildcards or blanks");
     return bucket_run(arguments, "holdwater bucket history", show_history);

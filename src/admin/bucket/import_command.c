@@ -9,6 +9,8 @@
 #include "admin/bucket/progress.h"
 #include "cli/printable.h"
 #include "io/clock.h"
+#include "proto/redis/typed_value.h"
+#include "proto/subject.h"
 
 enum {
     /* The server closes a connection over a longer line, unless max_control_line is raised. */
@@ -18,7 +20,7 @@ enum {
     EXPIRY_HEADERS_BYTES = 52 /* an empty block, the longest TTL and a rollup */
 };
 
-#define CLIENT_KEY_BYTES "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-/_=."
+constexpr size_t KEY_SHOWN_BYTES = 60;
 
 /* What is counted for the report. */
 typedef enum Note {
@@ -37,7 +39,8 @@ static const char *const NOTE_TEXTS[NOTES] = {
     "Skipped, as they are leases, which only their holders can take",
     "Keys that expire earlier than their lines say, by the bucket's TTL",
     "Keys that expire later than their lines say, by the marker TTL of a bucket with history",
-    "Keys that NATS clients refuse, as they have other characters than letters, digits and -/_=.",
+    "Keys that NATS clients refuse and Redis clients do not find, as they have other characters "
+    "than letters, digits and -/_=.",
 };
 
 typedef struct Tally {
@@ -52,10 +55,10 @@ typedef struct Import {
     Progress progress;
     Tally tally;
     Slice prefix;
-    bool ignores_expiry, allows_ttl, is_bad_input;
+    bool ignores_expiry, has_redis_keys, allows_ttl, is_bad_input;
     int64_t max_age_ns, ttl_min_ns;
     size_t message_bytes_max;
-    Buf headers; /* of the current line */
+    Buf key, headers; /* of the current line */
 } Import;
 
 /* ---- one line ---- */
@@ -90,34 +93,81 @@ static bool select_line(Import *import, KeyLine *line) {
         note(import, NOTE_EARLIER);
     if (expires && left_ns < import->ttl_min_ns)
         note(import, NOTE_LATER);
-    for (size_t i = 0; i < line->key.len; i++)
-        if (!strchr(CLIENT_KEY_BYTES, line->key.ptr[i])) {
-            note(import, NOTE_ODD_NAME);
-            break;
-        }
     return true;
 }
 
-/* False: the bucket would refuse the line, and the side's error says why. */
-static bool check_line(Import *import, const KeyLine *line) {
+/* NATS clients accept exactly the keys that stand for a Redis key. */
+static bool is_key_of_clients(Import *import, Slice key) {
+    buf_clear(&import->key);
+    return redis_key_decode(&import->key, key);
+}
+
+static void write_odd_name(Buf *out, Slice key) {
+    const char *more = key.len > KEY_SHOWN_BYTES ? "..." : "";
+
+    buf_printf(out,
+               "neither NATS nor Redis clients would find the key \"%.*s%s\", as it %s. If that is "
+               "its name in Redis, add --redis-keys or write it as \"",
+               SLICE_ARG(slice_first(key, KEY_SHOWN_BYTES)), more,
+               subject_is_literal(key)
+                   ? "has a character other than letters, digits and \"-/_=.\""
+                   : "is empty, or has a blank, a wildcard, or a dot at an end or beside another");
+    redis_key_encode(out, slice_first(key, KEY_SHOWN_BYTES));
+    buf_printf(out, "%s\"", more);
+}
+
+/* Gives the line the key that it has in the bucket, or appends why it has none. An export may have
+ * any subject that a plain publish has stored. */
+static void choose_key(Import *import, KeyLine *line, Buf *why) {
+    if (import->has_redis_keys && import->file.open_export) {
+        buf_append_lit(why,
+                       "an export has its keys as the bucket has them: leave out --redis-keys");
+    } else if (import->has_redis_keys) {
+        buf_clear(&import->key);
+        redis_key_encode(&import->key, line->key);
+        line->key = buf_slice(&import->key);
+    } else if (!is_key_of_clients(import, line->key)) {
+        if (import->file.open_export && subject_is_literal(line->key) &&
+            slice_find(line->key, '\0') == line->key.len)
+            note(import, NOTE_ODD_NAME);
+        else
+            write_odd_name(why, line->key);
+    }
+}
+
+/* Appends why the bucket would refuse the line or no client could read it, or nothing. */
+static void write_obstacle(const Import *import, const KeyLine *line, Buf *why) {
     const size_t key_bytes_max =
         CONTROL_LINE_BYTES - CONTROL_LINE_RESERVE_BYTES - import->bucket.key_start.len;
     const size_t bytes =
         line->value.len + line->headers.len + (line->expires_ns ? EXPIRY_HEADERS_BYTES : 0);
-    const char *name = import->bucket.name;
-    Buf why = {0};
+    const char *name = import->bucket.name,
+               *fault = typed_value_find_fault(line->headers, line->value);
 
     if (line->key.len > key_bytes_max)
-        buf_printf(&why, "the key is longer than %zu bytes", key_bytes_max);
+        buf_printf(why, "the key is longer than %zu bytes", key_bytes_max);
     else if (bytes > import->message_bytes_max)
-        buf_printf(&why, "the value has %zu bytes with its headers, and %s takes %zu at most",
-                   bytes, name, import->message_bytes_max);
+        buf_printf(why, "the value has %zu bytes with its headers, and %s takes %zu at most", bytes,
+                   name, import->message_bytes_max);
+    else if (fault)
+        buf_append(why, slice_of_text(fault));
+    else if (key_unknown_kind(line->headers).len)
+        buf_append_lit(why, "HW-Type must be string, list, hash, set, zset or stream");
     else if (line->expires_ns && !import->allows_ttl)
-        buf_printf(&why,
+        buf_printf(why,
                    "the key has an expiry, and %s allows none for single keys. Allow them with "
                    "\"nats kv edit %s --marker-ttl 1m\", or add --ignore-expiry",
                    name, name);
-    else
+}
+
+/* False: the line cannot be imported, and the side's error says why. */
+static bool prepare_line(Import *import, KeyLine *line) {
+    Buf why = {0};
+
+    choose_key(import, line, &why);
+    if (!why.len)
+        write_obstacle(import, line, &why);
+    if (!why.len)
         return true;
     side_fail(import->bucket.side, "line %" PRIu64 " of %s: %s", import->file.line_number,
               import->file.name, buf_text(&why));
@@ -144,7 +194,7 @@ static bool read_all(Import *import, bool is_writing) {
         progress_show(&import->progress, is_writing ? import->puts.done : import->tally.keys);
         if (!select_line(import, &line))
             continue;
-        import->is_bad_input = !check_line(import, &line);
+        import->is_bad_input = !prepare_line(import, &line);
         if (import->is_bad_input ||
             (is_writing && !key_puts_add(&import->puts, &line, import->file.line_number)))
             return false;
@@ -251,7 +301,8 @@ static int import_from(Import *import, const char *path) {
 
 static int import_bucket(Side *side, const Arguments *arguments) {
     Import import = {.prefix = flag_slice(arguments, "prefix"),
-                     .ignores_expiry = flag_is_given(arguments, "ignore-expiry")};
+                     .ignores_expiry = flag_is_given(arguments, "ignore-expiry"),
+                     .has_redis_keys = flag_is_given(arguments, "redis-keys")};
     const char *name = arguments->words.at[0];
     int code = EXIT_NOT_DONE;
 
@@ -260,6 +311,7 @@ static int import_bucket(Side *side, const Arguments *arguments) {
     else if (side->code == CODE_NO_STREAM)
         buf_printf(side->error, ". Create it first: nats kv add %s", name);
     kv_bucket_done(&import.bucket);
+    buf_done(&import.key);
     buf_done(&import.headers);
     return code;
 }

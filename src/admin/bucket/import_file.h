@@ -12,8 +12,9 @@ typedef struct ImportFile {
     const char *name; /* for messages */
     bool can_rewind;
     uint64_t line_number;
-    uint64_t left_out; /* by the exports so far */
-    Buf why;           /* after a failure */
+    uint64_t left_out;    /* by the exports so far */
+    uint64_t open_export; /* the line at which the present export began; 0: none is open */
+    Buf why;              /* after a failure */
 
     int fd;
     off_t begin;
@@ -21,7 +22,6 @@ typedef struct ImportFile {
     Buf input;
     size_t taken; /* of input */
     bool is_at_end, has_content;
-    uint64_t open_export; /* the line at which it began; 0: none is open */
     Arena *arena;
 } ImportFile;
 

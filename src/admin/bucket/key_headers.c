@@ -3,7 +3,6 @@
 #include "io/clock.h"
 #include "proto/bucket.h"
 #include "proto/headers.h"
-#include "proto/redis/collection_json.h"
 
 /* A TTL is rounded up to a second, and begins when its message is stored. */
 enum { ROUNDING_MS_MAX = 2000 };
@@ -15,6 +14,15 @@ Slice key_header(Slice headers, Slice name) {
     return headers.len && header_get(headers, name, &value) ? value : LIT("");
 }
 
+CollectionType key_collection_type(Slice headers) {
+    const Slice name = key_header(headers, TYPE_HEADER);
+    CollectionType type = 0;
+
+    while (type < COLLECTION_TYPES && !slice_equal(name, COLLECTION_TYPE_NAMES[type]))
+        type++;
+    return type;
+}
+
 Slice key_unknown_kind(Slice headers) {
     const Slice operation = key_header(headers, LIT(KV_OPERATION));
 
@@ -23,10 +31,9 @@ Slice key_unknown_kind(Slice headers) {
     if (operation.len && !slice_equal(operation, LIT("PUT")))
         return operation;
     const Slice name = key_header(headers, TYPE_HEADER);
-    for (CollectionType type = 0; type < COLLECTION_TYPES; type++)
-        if (slice_equal(name, COLLECTION_TYPE_NAMES[type]))
-            return LIT("");
-    return name;
+    const bool is_known =
+        key_collection_type(headers) != COLLECTION_TYPES || slice_equal(name, LIT("string"));
+    return is_known ? LIT("") : name;
 }
 
 Slice key_tree_type(Slice headers) {

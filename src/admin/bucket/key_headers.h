@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/buf.h"
+#include "proto/redis/collection_json.h"
 #include "proto/redis/redis_key.h"
 
 #define TYPE_HEADER LIT("HW-Type")
@@ -10,6 +11,8 @@
 int64_t key_expires_ms(Slice headers);
 /* Empty: the message has no such header. */
 Slice key_header(Slice headers, Slice name);
+/* COLLECTION_TYPES: the value is no Redis collection. */
+CollectionType key_collection_type(Slice headers);
 /* The kind of an entry that is no plain value, Redis collection or marker. Empty: it is one. */
 Slice key_unknown_kind(Slice headers);
 /* The type of a large collection, whose elements are not in its message. Empty: it is none. */

@@ -9,7 +9,6 @@
 #include "proto/headers.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
-#include "proto/subject.h"
 #include "proto/timefmt.h"
 
 enum { NAME_SHOWN_BYTES = 60 };
@@ -38,15 +37,19 @@ bool key_line_takes_headers(Slice headers) {
 }
 
 /* Many tools end a string at a zero byte. */
-void key_line_add_value(Buf *out, Slice value) {
-    if (utf8_is_valid(value) && !has_nul(value)) {
-        json_add_text(out, "value", value);
+static void add_bytes(Buf *out, const char *as_text, const char *as_base64, Slice bytes) {
+    if (utf8_is_valid(bytes) && !has_nul(bytes)) {
+        json_add_text(out, as_text, bytes);
         return;
     }
-    json_add_name(out, "base64");
+    json_add_name(out, as_base64);
     buf_append_char(out, '"');
-    base64_write(out, value);
+    base64_write(out, bytes);
     buf_append_char(out, '"');
+}
+
+void key_line_add_value(Buf *out, Slice value) {
+    add_bytes(out, "value", "base64", value);
 }
 
 void key_line_add_headers(Buf *out, Slice headers) {
@@ -71,7 +74,7 @@ void key_line_add_headers(Buf *out, Slice headers) {
 
 void key_line_write(Buf *out, const KeyLine *line) {
     buf_append_char(out, '{');
-    json_add_text(out, "key", line->key);
+    add_bytes(out, "key", "key_base64", line->key);
     key_line_add_value(out, line->value);
     if (line->expires_ns == EXPIRES_NEVER)
         json_add_text(out, "expires", LIT("never"));
@@ -102,6 +105,7 @@ void key_line_write_end(Buf *out, uint64_t keys, uint64_t left_out) {
 
 typedef enum Field {
     FIELD_KEY,
+    FIELD_KEY_BASE64,
     FIELD_VALUE,
     FIELD_BASE64,
     FIELD_EXPIRES,
@@ -113,8 +117,8 @@ typedef enum Field {
 } Field;
 
 static const Slice FIELD_NAMES[FIELDS] = {
-    LIT("key"),     LIT("value"), LIT("base64"), LIT("expires"),
-    LIT("headers"), LIT("lease"), LIT("export"), LIT("left_out"),
+    LIT("key"),     LIT("key_base64"), LIT("value"),  LIT("base64"),   LIT("expires"),
+    LIT("headers"), LIT("lease"),      LIT("export"), LIT("left_out"),
 };
 
 typedef struct Parser {
@@ -227,32 +231,26 @@ static bool read_field(const Parser *parser, Field field, Slice *out_text) {
     return read_text(parser, field, parser->fields[field], out_text);
 }
 
-static bool read_key(const Parser *parser, KeyLine *line) {
-    if (!parser->fields[FIELD_KEY].len)
-        return refuse(parser->why, "it has no \"key\"");
-    if (!read_field(parser, FIELD_KEY, &line->key))
-        return false;
-    return (subject_is_literal(line->key) && !has_nul(line->key)) ||
-           refuse(parser->why,
-                  "the key \"%.*s\" is empty, or has a blank, a wildcard, or a dot at an end or "
-                  "beside another",
-                  SLICE_ARG(slice_first(line->key, NAME_SHOWN_BYTES)));
-}
-
-static bool read_value(const Parser *parser, KeyLine *line) {
+/* The line has one of the two fields. */
+static bool read_bytes(const Parser *parser, Field as_text, Field as_base64, Slice *out_bytes) {
     Buf bytes = {0};
     Slice text;
 
-    if (!parser->fields[FIELD_VALUE].len == !parser->fields[FIELD_BASE64].len)
-        return refuse(parser->why, "it needs either \"value\" or \"base64\"");
-    if (parser->fields[FIELD_VALUE].len)
-        return read_field(parser, FIELD_VALUE, &line->value);
-    if (!read_field(parser, FIELD_BASE64, &text))
+    if (!parser->fields[as_text].len == !parser->fields[as_base64].len)
+        return refuse(parser->why, "it needs either \"%s\" or \"%s\"", FIELD_NAMES[as_text].ptr,
+                      FIELD_NAMES[as_base64].ptr);
+    if (parser->fields[as_text].len)
+        return read_field(parser, as_text, out_bytes);
+    if (!read_field(parser, as_base64, &text))
         return false;
     const bool is_good = base64_read(&bytes, text) == OK;
-    line->value = arena_copy(parser->arena, buf_slice(&bytes));
+    *out_bytes = arena_copy(parser->arena, buf_slice(&bytes));
     buf_done(&bytes);
-    return is_good || refuse(parser->why, "\"base64\" is not valid base64");
+    return is_good || refuse(parser->why, "\"%s\" is not valid base64", FIELD_NAMES[as_base64].ptr);
+}
+
+static bool has_key(const Parser *parser) {
+    return parser->fields[FIELD_KEY].len || parser->fields[FIELD_KEY_BASE64].len;
 }
 
 static bool read_expiry(const Parser *parser, KeyLine *line) {
@@ -322,8 +320,11 @@ static bool read_key_line(const Parser *parser, KeyLine *line) {
             return refuse_unknown(parser, FIELD_NAMES[field]);
     if (lease.len && !line->is_lease && !slice_equal(lease, LIT("false")))
         return refuse(parser->why, "\"lease\" takes true or false");
-    return read_key(parser, line) && read_value(parser, line) && read_expiry(parser, line) &&
-           read_headers(parser, line);
+    if (!has_key(parser))
+        return refuse(parser->why, "it has no \"key\"");
+    return read_bytes(parser, FIELD_KEY, FIELD_KEY_BASE64, &line->key) &&
+           read_bytes(parser, FIELD_VALUE, FIELD_BASE64, &line->value) &&
+           read_expiry(parser, line) && read_headers(parser, line);
 }
 
 /* Its other fields are for people, and a filter such as jq may have added some. */
@@ -348,7 +349,7 @@ bool key_line_parse(Slice text, Arena *arena, KeyLine *out_line, Buf *out_why) {
     if (text.len) {
         if (!check_syntax(text, out_why) || !find_fields(&parser, text))
             return false;
-        const bool is_of_export = parser.fields[FIELD_EXPORT].len && !parser.fields[FIELD_KEY].len;
+        const bool is_of_export = parser.fields[FIELD_EXPORT].len && !has_key(&parser);
         if (!(is_of_export ? read_export_line : read_key_line)(&parser, &line))
             return false;
     }

@@ -10,7 +10,7 @@ typedef enum LineKind { LINE_BLANK, LINE_KEY, LINE_BEGIN, LINE_END } LineKind;
 
 typedef struct KeyLine {
     LineKind kind;
-    Slice key, value;
+    Slice key, value;   /* any bytes */
     Slice headers;      /* a block of proto/headers.h, or empty */
     int64_t expires_ns; /* 0: the line does not say */
     bool is_lease;

@@ -2,16 +2,24 @@
 
 #include "proto/base64.h"
 #include "proto/json.h"
+#include "proto/json_subject.h"
 #include "proto/timefmt.h"
 
 static Slice inside(Slice quoted) {
     return quoted.len < 2 ? LIT("") : slice_from(quoted.ptr + 1, quoted.len - 2);
 }
 
+static Slice subject_of(KeyPage *page, Slice quoted) {
+    return json_subject_of(json_unescape(inside(quoted), page->arena), page->arena);
+}
+
 /* The server writes a valid U+FFFD as it is. */
 static bool is_garbled(Slice quoted) {
+    const Slice escape = LIT("\\ufffd");
+
     for (size_t at = slice_find(quoted, '\\'); at < quoted.len; at = slice_find(quoted, '\\')) {
-        if (slice_starts_with(slice_from_at(quoted, at), LIT("\\ufffd")))
+        if (slice_starts_with(slice_from_at(quoted, at), escape) &&
+            !json_subject_has_digits(slice_from_at(quoted, at + escape.len)))
             return true;
         quoted = slice_from_at(quoted, at + 2);
     }
@@ -40,8 +48,10 @@ bool key_page_parse(KeyPage *page, Slice text) {
 
 static bool read_member(KeyPage *page, KeyEntry *entry, Slice name, Slice value) {
     if (slice_equal(name, LIT("key"))) {
-        entry->subject = json_unescape(inside(value), page->arena);
+        entry->subject = subject_of(page, value);
         entry->is_garbled = is_garbled(value);
+    } else if (slice_equal(name, LIT("seq"))) {
+        return slice_parse_u64(value, &entry->revision) == OK;
     } else if (slice_equal(name, LIT("value"))) {
         return base64_read(&page->value, inside(value)) == OK;
     } else if (slice_equal(name, LIT("hdrs"))) {
@@ -77,7 +87,7 @@ Status key_page_next(KeyPage *page, KeyEntry *out_entry) {
 }
 
 KeyEntry key_page_last(KeyPage *page) {
-    return (KeyEntry){.subject = json_unescape(inside(page->last), page->arena),
+    return (KeyEntry){.subject = subject_of(page, page->last),
                       .is_garbled = is_garbled(page->last)};
 }
 

@@ -7,9 +7,10 @@
 /* Its texts last until the next entry is read. */
 typedef struct KeyEntry {
     Slice subject, headers, value;
+    uint64_t revision;
     int64_t expires_ns; /* by the bucket's TTL, its own, or a touch; 0: never */
     bool is_marker, is_damaged;
-    bool is_garbled; /* the subject is not UTF-8, so the server has replaced bytes of it */
+    bool is_garbled; /* the subject is not UTF-8, and a server before 0.7.0 has replaced bytes */
 } KeyEntry;
 
 /* A zeroed one is ready, and can parse one answer after another. */

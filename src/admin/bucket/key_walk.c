@@ -3,15 +3,17 @@
 #include "admin/bucket/bucket_access.h"
 #include "io/clock.h"
 #include "proto/json_members.h"
+#include "proto/json_subject.h"
 
 enum { PAGE_KEYS_MAX = 10000, SLOW_PAGE_KEYS_MIN = 100 };
 
 static void write_request(Buf *out, const KeyWalk *walk) {
     buf_append_char(out, '{');
     json_add_u64(out, "limit", walk->limit);
-    json_add_text_unless_empty(out, "prefix", walk->prefix);
-    json_add_text_unless_empty(out, "from", walk->from);
-    json_add_text_unless_empty(out, "after", buf_slice(&walk->after));
+    json_add_subject_unless_empty(out, "filter", walk->filter);
+    json_add_subject_unless_empty(out, "prefix", walk->prefix);
+    json_add_subject_unless_empty(out, "from", walk->from);
+    json_add_subject_unless_empty(out, "after", buf_slice(&walk->after));
     json_add_bool(out, "revisions", true);
     json_add_true_if(out, "values", walk->wants_values);
     json_add_true_if(out, "expiry", walk->wants_values);
@@ -64,8 +66,10 @@ static bool advance(KeyWalk *walk) {
         return true;
     const KeyEntry last = key_page_last(&walk->page);
     if (last.is_garbled)
-        return side_fail(walk->side, "the keys behind %.*s cannot be listed, as it is not UTF-8",
-                         SLICE_ARG(last.subject));
+        return side_fail(
+            walk->side,
+            "the keys behind %.*s cannot be listed, as it is not UTF-8. Upgrade all servers",
+            SLICE_ARG(last.subject));
     if (key_walk_compare(last.subject, buf_slice(&walk->after)) <= 0)
         return side_fail(walk->side, "the list of keys does not advance");
     buf_clear(&walk->after);

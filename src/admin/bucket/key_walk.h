@@ -9,7 +9,7 @@
 typedef struct KeyWalk {
     Side *side;
     const char *stream;
-    Slice prefix, from; /* of whole subjects; empty: no bound */
+    Slice filter, prefix, from; /* of whole subjects; empty: no bound */
     bool wants_values, wants_markers;
     unsigned limit; /* of a page; 0: the largest */
     /* False stops the walk, with the side's error set. */
