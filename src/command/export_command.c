@@ -22,8 +22,8 @@
 
 typedef struct Export {
     StreamSearch search;
-    Slice config_file, at, history, key_file, work_dir; /* whole arguments */
-    bool wants_removals;                                /* instead of the stream */
+    Slice config_file, at, since, history, key_file, work_dir; /* whole arguments */
+    bool wants_removals;                                       /* instead of the stream */
     RemovalWish wish;
     bool is_absent; /* from all backups, which are intact */
     Options *options;
@@ -43,6 +43,7 @@ static void read_flags(Export *export, const Arguments *arguments) {
         (RemovalWish){flag_slice(arguments, "filter"), flag_is_given(arguments, "if-deleted")};
     export->config_file = flag_slice(arguments, "config");
     export->at = flag_slice(arguments, "at");
+    export->since = flag_slice(arguments, "since");
     export->history = flag_slice(arguments, "history");
     export->key_file = flag_slice(arguments, "key-file");
     export->work_dir = flag_slice(arguments, "work-dir");
@@ -105,6 +106,8 @@ static bool prepare(Export *export) {
         return fail(export, "holdwater restore --stream needs a stream");
     if (point->has_time && time_parse(export->at, &point->time_ns) != OK)
         return fail(export, "--at takes a time such as 2026-12-01T09:00:00Z");
+    if (export->since.ptr && time_parse(export->since, &export->wish.since_ns) != OK)
+        return fail(export, "--since takes a time such as 2026-12-01T09:00:00Z");
     if (export->history.ptr && !history_key_parse(export->history, &export->search.history))
         return fail(export, HISTORY_KEY_EXPECTED);
     if (store_key_read(export->key_file.ptr, &export->key) != OK)

@@ -51,6 +51,7 @@ command_lib = static_library(
   'removal/removal_list.c',
   'removal/removal_runs.c',
   'removal/removal_search.c',
+  'removal/removed_keys.c',
   deploy_script,
   include_directories: inc,
   dependencies: command_deps,

@@ -134,9 +134,50 @@ def deleted_keys_come_back_from_an_older_encrypted_backup_and_later_writes_stay(
         assert "--deleted --at" in restore(site, "--keys", "b", "--force", code=2)
         assert values(wire) == live
         assert "1 put" in restore(site, "--keys", "a", "--deleted", "--force")
-        assert "1 put" in restore(site, "--force")
+        said = restore(site, "--force", code=1)
+        assert "1 put, 0 deleted, 1 not restored" in said and "\nc: refused: it was removed" in said, said
         assert values(wire) == live | {"a": "v", "b": "v"}
+        put(wire, "c")
         assert "can still be undone" in restore(site, "--force", code=2)
+
+
+@test()
+def only_a_removed_key_is_missed_unless_the_backups_lack_the_removal(context):
+    def missed(*words, code=1):
+        report = restore(site, "--json", "--force", *words, code=code)
+        return {key["key"]: key["reason"] for key in report["keys"] if key["result"] != "done"}, report
+
+    with site_with_bucket(context) as (site, wire):
+        put(wire, ["a.1", "a.2", "b.1", "b.2"])
+        before = wire.api("STREAM.INFO.KV_b")["ts"]
+        wire.api("STREAM.PURGE.KV_b", {"filter": "$KV.b.a.*"})
+        put(wire, ["a.1", "b.1"], "new")
+        site.back_up()
+        keys, report = missed("--to", site.server.url.replace("//", "//me:hush@"))
+        assert keys == {"a.1": "it was removed, and has another value now"}
+        assert shlex.split(report["copy_command"])[-2:] == ["--to", site.server.url] and "hush" not in report["copy_command"], report
+        assert values(wire) == {"a.1": "new", "a.2": "v", "b.1": "new", "b.2": "v"}
+
+        wire.api("STREAM.PURGE.KV_b", {"filter": "$KV.b.b.*"})
+        put(wire, ["b.1"], "newer")
+        assert "may have been removed" in missed("--deleted", "--at", before)[0]["b.1"]
+
+
+@test()
+def keys_that_are_not_UTF_8_go_back_under_their_own_names(context):
+    def put_bytes(key, value):
+        wire.send(b"PUB $KV.b.%b %d\r\n%b\r\n" % (key, len(value), value))
+        put(wire, "z")
+
+    with site_with_bucket(context) as (site, wire):
+        put_bytes(b"n\xe4me", b"old"), put_bytes(b"n\xf6me", b"same")
+        before, wanted = wire.api("STREAM.INFO.KV_b")["ts"], values(wire)
+        put_bytes(b"n\xe4me", b"bad"), put_bytes(b"n\xfcme", b"new")
+        site.back_up()
+        assert "0 put, 1 deleted" in restore(site, "--keys", b"n\xfcme", "--at", before, "--force")
+        said = restore(site, "--keys", ">", "--at", before, "--force")
+        assert 'put     n\\xe4me  "bad" -> "old"' in said and "1 put, 0 deleted" in said, said
+        assert values(wire) == wanted and len(wanted) == 3
 
 
 @test()

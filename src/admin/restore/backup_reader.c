@@ -58,11 +58,17 @@ bool backup_reader_next(BackupReader *reader, BackupEntry *out_entry) {
     return true;
 }
 
-void backup_reader_close(BackupReader *reader) {
+void backup_reader_await_end(BackupReader *reader) {
     if (reader->input)
         (void)fclose(reader->input);
     if (reader->child > 0)
         (void)waitpid(reader->child, NULL, 0);
+    reader->input = NULL;
+    reader->child = 0;
+}
+
+void backup_reader_close(BackupReader *reader) {
+    backup_reader_await_end(reader);
     json_decref(reader->head);
     buf_done(&reader->bytes);
     *reader = (BackupReader){0};

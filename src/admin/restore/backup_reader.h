@@ -28,5 +28,7 @@ typedef struct BackupEntry {
 bool backup_reader_open(BackupReader *reader, const char *const *words);
 /* The entry is borrowed until the next call. False: the archive is cut short. */
 bool backup_reader_next(BackupReader *reader, BackupEntry *out_entry);
-/* Waits until the program has removed its files. The reader can then be opened again. */
+/* Waits until the program has removed its files. Only the head stays. */
+void backup_reader_await_end(BackupReader *reader);
+/* Waits likewise. The reader can then be opened again. */
 void backup_reader_close(BackupReader *reader);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "admin/restore/copy_preview.h"
+#include "admin/restore/lost_keys.h"
 
 /* Each try fetches a whole backup. Then the operator gets the time to go on from. */
 enum { TRIES_MAX = 4 };
@@ -66,6 +67,20 @@ static void keep_problems(CopyChoice *choice, const json_t *head) {
     add_new_lines(choice->problems, json_object_get(head, "problems"));
 }
 
+/* Takes words. NULL: the side's error is set. */
+static json_t *run_search(CopyChoice *choice, Words *words) {
+    BackupReader reader = {0};
+
+    vec_push(words, "--removals");
+    add_flag(words, "--filter", choice->keys ? buf_text(&choice->keys->filter) : NULL);
+    (void)start(choice, words, &reader); /* no archive follows the head */
+    json_t *found = json_object_get(reader.head, "removals") ? json_incref(reader.head) : NULL;
+    if (!found)
+        fail_as_told(choice, reader.head);
+    backup_reader_close(&reader);
+    return found;
+}
+
 /* ---- one copy ---- */
 
 /* An empty queue still has its consumers. Of a memory stream with one replica, no backup has more
@@ -112,6 +127,20 @@ static CopyState judge_left_out(const CopyChoice *choice) {
     return COPY_FAILED;
 }
 
+static bool find_lost_keys(CopyChoice *choice) {
+    KeyChanges *changes = &choice->keys->changes;
+
+    if (changes->rewritten.len == 0)
+        return true;
+    Words words = words_begin(choice, NULL);
+    add_flag(&words, "--since", text_of(choice->reader->head, "time"));
+    backup_reader_await_end(choice->reader); /* the search needs the room of its store */
+    json_auto_t *found = run_search(choice, &words);
+    if (found)
+        lost_keys_find(changes, found);
+    return found != NULL;
+}
+
 static CopyState open_copy(CopyChoice *choice, const char *at) {
     Words words = words_begin(choice, at);
 
@@ -124,7 +153,7 @@ static CopyState open_copy(CopyChoice *choice, const char *at) {
         return judge_left_out(choice);
     if (!choice->keys)
         return judge_whole(choice);
-    if (!key_restore_compare(choice->keys))
+    if (!key_restore_compare(choice->keys) || !find_lost_keys(choice))
         return COPY_FAILED;
     return key_restore_is_useful(choice->keys) ? COPY_USEFUL : COPY_USELESS;
 }
@@ -140,18 +169,10 @@ CopyState copy_choice_at(CopyChoice *choice, const char *at) {
 /* NULL: the side's error is set. */
 static json_t *search(CopyChoice *choice, const char *until, bool if_deleted) {
     Words words = words_begin(choice, until);
-    BackupReader reader = {0};
 
-    vec_push(&words, "--removals");
     if (if_deleted)
         vec_push(&words, "--if-deleted");
-    add_flag(&words, "--filter", choice->keys ? buf_text(&choice->keys->filter) : NULL);
-    (void)start(choice, &words, &reader); /* no archive follows the head */
-    json_t *found = json_object_get(reader.head, "removals") ? json_incref(reader.head) : NULL;
-    if (!found)
-        fail_as_told(choice, reader.head);
-    backup_reader_close(&reader);
-    return found;
+    return run_search(choice, &words);
 }
 
 json_t *copy_choice_list(CopyChoice *choice, const char *until) {

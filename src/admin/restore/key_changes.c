@@ -4,12 +4,12 @@
 #include <string.h>
 
 #include "admin/bucket/key_headers.h"
+#include "admin/bucket/key_walk.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/sort.h"
 #include "io/clock.h"
-#include "proto/base64.h"
 #include "proto/bucket.h"
 #include "proto/headers.h"
 #include "proto/subject.h"
@@ -33,6 +33,7 @@ static KeyValue value_of(uint64_t seq, Slice headers, Slice payload) {
     KeyValue value = {.exists = true,
                       .is_lease = has_header(headers, LIT("HW-Lease")),
                       .type_hash = hash_slice(key_header(headers, TYPE_HEADER)),
+                      .type = key_collection_type(headers),
                       .tree_revision = key_tree_type(headers).len ? seq : 0,
                       .bytes = payload.len};
     value.expires_ms = key_expires_ms(headers);
@@ -45,6 +46,13 @@ static bool are_equal(const KeyValue *a, const KeyValue *b) {
     return a->exists == b->exists && a->expires_ms == b->expires_ms &&
            a->type_hash == b->type_hash && a->tree_revision == b->tree_revision &&
            memcmp(a->digest, b->digest, sizeof a->digest) == 0;
+}
+
+/* Never 0. An expiry does not count, as a key that differs only by that has lost nothing. */
+static void *contents_hash(const KeyValue *value) {
+    const uint64_t facts[] = {hash_checksum(value->digest, sizeof value->digest), value->type_hash,
+                              value->tree_revision};
+    return (void *)(uintptr_t)(hash_checksum(facts, sizeof facts) | 1);
 }
 
 static KeyChange *change_of(KeyChanges *changes, Slice subject) {
@@ -72,84 +80,82 @@ static void decide(KeyChange *change, bool has_old_expired) {
     change->action = change->reason.len ? KEY_SKIP : change->old.exists ? KEY_PUT : KEY_DELETE;
     if (change->action == KEY_PUT && change->old.tree_revision) {
         change->result = KEY_REFUSED;
-        buf_append_lit(&change->reason, "it is a large collection. To get it back, restore the "
-                                        "whole bucket beside this one with --as");
+        buf_append_lit(&change->reason,
+                       "it is a large collection, which cannot be put back in place");
     }
 }
 
 /* ---- the live bucket ---- */
 
-static bool decode(Side *to, const json_t *message, const char *member, KeyValue *out_value) {
-    Buf headers = {0}, payload = {0};
-    const bool is_good = base64_read(&headers, slice_of_text(text_of(message, "hdrs"))) == OK &&
-                         base64_read(&payload, slice_of_text(text_of(message, member))) == OK;
-
-    if (is_good)
-        *out_value =
-            value_of((uint64_t)number_of(message, "seq"), buf_slice(&headers), buf_slice(&payload));
-    buf_done(&headers);
-    buf_done(&payload);
-    return is_good || side_fail(to, "a value of the bucket is not understood");
+static KeyValue value_of_entry(const KeyEntry *entry) {
+    if (entry->is_damaged)
+        return (KeyValue){.exists = true, .type = COLLECTION_TYPES}; /* no value has that digest */
+    return entry->is_marker ? (KeyValue){0}
+                            : value_of(entry->revision, entry->headers, entry->value);
 }
 
-static bool add_live(KeyChanges *changes, const json_t *entry) {
-    const Slice subject = slice_of_text(text_of(entry, "key"));
-    const uint64_t revision = (uint64_t)number_of(entry, "seq");
-    const bool is_deleted = json_is_true(json_object_get(entry, "deleted"));
+static bool add_live(void *cookie, const KeyEntry *entry) {
+    KeyChanges *changes = cookie;
+    const KeyValue value = value_of_entry(entry);
 
-    if (revision > changes->last_revision)
-        changes->last_revision = revision;
-    if (changes->only_absent && !is_deleted) {
-        map64_put(&changes->present, hash_slice(subject), changes);
+    if (entry->is_garbled)
+        return side_fail(changes->to,
+                         "the name of %.*s is not UTF-8, which servers before 0.7.0 "
+                         "cannot list. Upgrade all servers, or give narrower --keys",
+                         SLICE_ARG(entry->subject));
+    if (entry->revision > changes->last_revision)
+        changes->last_revision = entry->revision;
+    if (changes->only_absent && !entry->is_marker) {
+        map64_put(&changes->present, hash_slice(entry->subject), contents_hash(&value));
         return true;
     }
-    KeyChange *change = change_of(changes, subject);
-    change->revision = revision;
-    if (is_deleted)
-        return true;
-    if (json_object_get(entry, "damaged"))
-        change->live = (KeyValue){.exists = true}; /* no value has that digest */
-    else if (!decode(changes->to, entry, "value", &change->live))
-        return false;
+    KeyChange *change = change_of(changes, entry->subject);
+    change->revision = entry->revision;
+    change->live = value;
     decide(change, false);
     return true;
 }
 
 static bool read_live(KeyChanges *changes) {
-    json_auto_t *request =
-        json_pack("{sssbsb}", "filter", changes->filter,
-                  changes->only_absent ? "revisions" : "values", true, "deleted", true);
+    return key_walk_all(&(KeyWalk){.side = changes->to,
+                                   .stream = changes->stream,
+                                   .filter = slice_of_text(changes->filter),
+                                   .wants_values = true,
+                                   .wants_markers = true,
+                                   .visit = add_live,
+                                   .cookie = changes});
+}
 
-    if (!request)
-        return side_fail(changes->to, "--keys is not UTF-8");
-    for (;;) {
-        json_auto_t *page =
-            side_call(changes->to, json_incref(request), "HW.KEYS.%s", changes->stream);
-        const json_t *keys = json_object_get(page, "keys");
-        json_t *last = json_object_get(page, "last");
-        if (!page)
-            return false;
-        for (size_t i = 0; i < json_array_size(keys); i++)
-            if (!add_live(changes, json_array_get(keys, i)))
-                return false;
-        if (!json_is_true(json_object_get(page, "more")))
-            return true;
-        if (!last || json_equal(last, json_object_get(request, "after")))
-            return side_fail(changes->to, "the list of keys does not advance");
-        json_object_set(request, "after", last);
-    }
+typedef struct Lookup {
+    Slice subject;
+    KeyValue value;
+} Lookup;
+
+static bool take_value(void *cookie, const KeyEntry *entry) {
+    Lookup *lookup = cookie;
+
+    if (slice_equal(entry->subject, lookup->subject))
+        lookup->value = value_of_entry(entry);
+    return true;
 }
 
 bool key_changes_is_restored(const KeyChanges *changes, const KeyChange *change, bool *out_is) {
-    json_auto_t *answer = side_call(changes->to, json_pack("{ss}", "last_by_subj", change->subject),
-                                    "STREAM.MSG.GET.%s", changes->stream);
-    KeyValue live = {0};
+    Lookup live = {slice_of_text(change->subject)};
+    KeyWalk walk = {.side = changes->to,
+                    .stream = changes->stream,
+                    .filter = slice_of_text(changes->filter),
+                    .from = live.subject,
+                    .wants_values = true,
+                    .wants_markers = true,
+                    .limit = 1,
+                    .visit = take_value,
+                    .cookie = &live};
+    const bool is_read = key_walk_page(&walk);
 
-    if (answer ? !decode(changes->to, json_object_get(answer, "message"), "data", &live)
-               : changes->to->code != CODE_NO_MESSAGE)
-        return false;
-    *out_is = are_equal(&live, &change->old);
-    return true;
+    key_walk_done(&walk);
+    if (is_read)
+        *out_is = are_equal(&live.value, &change->old);
+    return is_read;
 }
 
 /* ---- the backup ---- */
@@ -172,16 +178,34 @@ static int64_t expiry_of(const BackupEntry *message, const json_t *touched) {
     return ttl_ns ? end_ns : 0;
 }
 
-/* A later message of the key replaces this one. */
-static void set_old(KeyChange *change, const BackupEntry *message, const json_t *touched,
-                    int64_t max_age_ns) {
-    const int64_t now_ns = clock_wall_ns(), expires_ns = expiry_of(message, touched);
-    const bool is_too_old =
-        max_age_ns > 0 && expires_ns != INT64_MAX && now_ns - message->time_ns >= max_age_ns;
+static bool has_expired(const BackupEntry *message, int64_t expires_ns, int64_t max_age_ns) {
+    const int64_t now_ns = clock_wall_ns();
 
+    return (expires_ns && expires_ns <= now_ns) ||
+           (max_age_ns > 0 && expires_ns != INT64_MAX && now_ns - message->time_ns >= max_age_ns);
+}
+
+/* For a key that keeps its live value. A later message of the key replaces this one. */
+static void compare_present(KeyChanges *changes, const BackupEntry *message, bool is_over) {
+    const KeyValue old = value_of(message->seq, message->headers, message->payload);
+    const bool differs =
+        old.exists && !old.is_lease && !is_over &&
+        contents_hash(&old) != map64_get(&changes->present, hash_slice(message->name));
+    KeyChange *change =
+        differs ? change_of(changes, message->name) : map_get(&changes->all, message->name);
+
+    if (!change)
+        return;
+    change->old = old;
+    change->action = differs ? KEY_PUT : KEY_SAME;
+}
+
+/* A later message of the key replaces this one. */
+static void set_old(KeyChange *change, const BackupEntry *message, int64_t expires_ns,
+                    bool is_over) {
     change->old = value_of(message->seq, message->headers, message->payload);
     change->expires_ns = expires_ns;
-    decide(change, is_too_old || (expires_ns && expires_ns <= now_ns));
+    decide(change, is_over);
     buf_done(&change->headers);
     buf_done(&change->payload);
     if (change->action != KEY_PUT)
@@ -203,12 +227,17 @@ static bool read_old(KeyChanges *changes, BackupReader *reader) {
     while (state && backup_reader_next(reader, &entry)) {
         if (!entry.seq && !entry.name.len)
             return true;
-        if (!entry.seq || !subject_matches(slice_of_text(changes->filter), entry.name) ||
-            (changes->only_absent && map64_get(&changes->present, hash_slice(entry.name))))
+        if (!entry.seq || !subject_matches(slice_of_text(changes->filter), entry.name))
             continue;
+        const int64_t expires_ns = expiry_of(&entry, json_object_get(state, "hw_expires"));
+        const bool is_over = has_expired(&entry, expires_ns, max_age_ns);
+        if (map64_get(&changes->present, hash_slice(entry.name))) {
+            compare_present(changes, &entry, is_over);
+            continue;
+        }
         KeyChange *change = change_of(changes, entry.name);
         kept -= change->headers.len + change->payload.len;
-        set_old(change, &entry, json_object_get(state, "hw_expires"), max_age_ns);
+        set_old(change, &entry, expires_ns, is_over);
         kept += change->headers.len + change->payload.len;
         if (kept > KEPT_BYTES_MAX)
             return side_fail(changes->to, "the old values take more than 1 GiB. Restore them in "
@@ -223,6 +252,10 @@ static int by_key(const void *a, const void *b) {
     return strcmp((*(KeyChange *const *)a)->subject, (*(KeyChange *const *)b)->subject);
 }
 
+void key_changes_sort(KeyChanges *changes) {
+    sort_vec(&changes->differing, by_key);
+}
+
 bool key_changes_find(KeyChanges *changes, BackupReader *reader) {
     Slice subject;
     void *value;
@@ -233,11 +266,13 @@ bool key_changes_find(KeyChanges *changes, BackupReader *reader) {
         KeyChange *change = value;
         if (change->action == KEY_SAME)
             changes->same += change->live.exists;
+        else if (map64_get(&changes->present, hash_slice(subject)))
+            vec_push(&changes->rewritten, change);
         else
             vec_push(&changes->differing, change);
     }
-    changes->same += changes->present.len;
-    sort_vec(&changes->differing, by_key);
+    changes->same += changes->present.len - changes->rewritten.len;
+    key_changes_sort(changes);
     return true;
 }
 
@@ -254,5 +289,6 @@ void key_changes_done(KeyChanges *changes) {
     map_done_with_values(&changes->all);
     map64_done(&changes->present);
     vec_done(&changes->differing);
+    vec_done(&changes->rewritten);
     *changes = (KeyChanges){changes->to, changes->stream, changes->filter};
 }

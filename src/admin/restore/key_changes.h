@@ -1,6 +1,6 @@
 /* KeyChanges: how the keys of a live bucket differ from those in a backup. It takes memory for each
  * key that matches the filter, and for the old values that differ. With only_absent, a key that
- * has a value takes a hash. */
+ * still has its old value, or is new, takes two hashes. */
 #pragma once
 
 #include <openssl/sha.h>
@@ -9,6 +9,7 @@
 #include "admin/side.h"
 #include "base/map.h"
 #include "base/vec.h"
+#include "proto/redis/collection_json.h"
 
 enum { VALUE_SHOWN_BYTES = 48 };
 
@@ -25,6 +26,7 @@ typedef enum KeyResult {
 typedef struct KeyValue {
     bool exists, is_lease;
     uint64_t type_hash;     /* of HW-Type */
+    CollectionType type;    /* COLLECTION_TYPES: it is no Redis collection */
     uint64_t tree_revision; /* of a large collection, whose elements are elsewhere; else 0 */
     size_t bytes;
     char start[VALUE_SHOWN_BYTES];
@@ -38,7 +40,7 @@ typedef struct KeyChange {
     Buf headers, payload; /* of the old value, for KEY_PUT */
     int64_t expires_ns;   /* by the old value's own TTL; 0: it has none; INT64_MAX: "never" */
     KeyAction action;
-    KeyResult result; /* A put of a large collection is KEY_REFUSED from the start. */
+    KeyResult result; /* KEY_REFUSED from the start if the old value cannot be put */
     Buf reason;       /* for KEY_SKIP and KEY_REFUSED */
     char subject[];
 } KeyChange;
@@ -48,15 +50,17 @@ typedef struct KeyChanges {
     const char *stream, *filter; /* the filter is a whole subject */
     bool only_absent;            /* keys that have a value stay as they are */
     VEC(KeyChange *) differing;  /* sorted by key */
+    VEC(KeyChange *) rewritten;  /* with only_absent: keys with another value, for lost_keys.h */
     size_t same;                 /* keys with a value */
     bool has_later_write;        /* a key was written after the backup's time */
     uint64_t last_revision;      /* private, as are the next */
-    Map64 present;               /* with only_absent: hashes of the keys that have a value */
+    Map64 present;               /* with only_absent: key's hash -> hash of its value */
     Map all;                     /* owns the changes */
 } KeyChanges;
 
 /* Reads the bucket, then the rest of the backup. False: the side's error is set. */
 bool key_changes_find(KeyChanges *changes, BackupReader *reader);
+void key_changes_sort(KeyChanges *changes);
 /* Another backup can be read afterwards. */
 void key_changes_done(KeyChanges *changes);
 

@@ -2,11 +2,13 @@
 
 #include <string.h>
 
+#include "admin/restore/copy_advice.h"
 #include "admin/restore/key_writes.h"
 #include "admin/restore/restore_command.h"
 #include "admin/terminal.h"
 #include "cli/printable.h"
 #include "proto/bucket.h"
+#include "proto/redis/redis_key.h"
 #include "proto/subject.h"
 
 static const char *const action_names[] = {
@@ -86,11 +88,14 @@ static void print_preview(const KeyRestore *restore) {
         restore->stream, text_of(head, "time"), text_of(head, "server"),
         count(restore, KEY_PUT, KEY_NOT_SENT), count(restore, KEY_DELETE, KEY_NOT_SENT),
         count(restore, KEY_SKIP, KEY_NOT_SENT), restore->changes.same);
+    if (count(restore, KEY_PUT, KEY_REFUSED))
+        buf_printf(&line, ", %zu cannot be put back", count(restore, KEY_PUT, KEY_REFUSED));
     print_line(stdout, &line);
 }
 
 static bool confirm(const KeyRestore *restore) {
-    if (restore->is_forced)
+    if (restore->is_forced ||
+        count(restore, KEY_PUT, KEY_NOT_SENT) + count(restore, KEY_DELETE, KEY_NOT_SENT) == 0)
         return true;
     if (restore->is_json)
         return side_fail(restore->to, "this is a preview. Add --force to write");
@@ -210,6 +215,13 @@ static void print_json(const KeyRestore *restore, const char *error) {
         json_pack("{sbso*sososI}", "done", !error && !restore->is_dry_run, "error",
                   error ? string_of(error) : NULL, "stream", string_of(restore->stream), "keys",
                   keys, "unchanged", (json_int_t)restore->changes.same);
+    if (count(restore, KEY_PUT, KEY_REFUSED)) {
+        Buf command = {0};
+        copy_advice_write_command(&command, restore->arguments,
+                                  text_of(restore->reader->head, "time"));
+        json_object_set_new(report, "copy_command", string_of(buf_text(&command)));
+        buf_done(&command);
+    }
     json_object_update_missing(report, restore->reader->head);
     json_object_del(report, "config");
     (void)json_dumpf(report, stdout, JSON_COMPACT | JSON_ENSURE_ASCII);
@@ -221,19 +233,48 @@ static size_t count_left(const KeyRestore *restore) {
            count(restore, KEY_PUT, KEY_DONE) - count(restore, KEY_DELETE, KEY_DONE);
 }
 
-static void print_writes(const KeyRestore *restore) {
+/* Only Redis clients write collections, and they know a key by another name. */
+static void write_collection(Buf *out, const KeyRestore *restore, const KeyChange *change) {
+    Buf name = {0};
+
+    if (redis_key_decode(&name, slice_of_text(key_of(restore, change)))) {
+        buf_printf(out, " (the Redis %s ", COLLECTION_TYPE_NAMES[change->old.type].ptr);
+        redis_key_quote(out, buf_slice(&name));
+        buf_append_char(out, ')');
+    }
+    buf_done(&name);
+}
+
+static void print_left(const KeyRestore *restore, bool are_collections) {
     Buf line = {0};
 
     for (size_t i = 0; i < restore->changes.differing.len; i++) {
         KeyChange *change = restore->changes.differing.at[i];
-        if (change->action == KEY_SKIP || change->result == KEY_DONE)
+        const bool is_collection = change->old.exists && change->old.type != COLLECTION_TYPES;
+        if (change->action == KEY_SKIP || change->result == KEY_DONE ||
+            is_collection != are_collections)
             continue;
         buf_printf(&line, "%s: %s%s", key_of(restore, change), results[change->result].text,
                    buf_text(&change->reason));
+        if (is_collection)
+            write_collection(&line, restore, change);
         print_line(stdout, &line);
     }
+}
+
+static void print_writes(const KeyRestore *restore) {
+    print_left(restore, true); /* a collection may have lost thousands of elements */
+    print_left(restore, false);
     (void)printf("%zu put, %zu deleted, %zu not restored\n", count(restore, KEY_PUT, KEY_DONE),
                  count(restore, KEY_DELETE, KEY_DONE), count_left(restore));
+}
+
+static void print_advice(const KeyRestore *restore) {
+    Buf advice = {0};
+
+    copy_advice_write(&advice, restore->arguments, text_of(restore->reader->head, "time"));
+    print_safely(stdout, "%s", buf_text(&advice));
+    buf_done(&advice);
 }
 
 static void print_text(const KeyRestore *restore, const char *error) {
@@ -241,6 +282,8 @@ static void print_text(const KeyRestore *restore, const char *error) {
 
     if (restore->is_confirmed)
         print_writes(restore);
+    if (count(restore, KEY_PUT, KEY_REFUSED) && (restore->is_confirmed || !error))
+        print_advice(restore);
     if (!error)
         return;
     (void)fflush(stdout);

@@ -7,6 +7,7 @@
 typedef struct KeyRestore {
     Side *to;
     BackupReader *reader;
+    const Arguments *arguments;
     const char *stream, *keys;
     bool is_forced, is_json, is_dry_run;
     bool only_absent; /* as in KeyChanges */
@@ -23,7 +24,7 @@ typedef struct KeyRestore {
 bool key_restore_prepare(KeyRestore *restore);
 bool key_restore_compare(KeyRestore *restore);
 bool key_restore_run(KeyRestore *restore);
-/* The copy that was compared last has a key to write. */
+/* The copy that was compared last has a key to write, or to name as not restored. */
 bool key_restore_is_useful(const KeyRestore *restore);
 /* Prints the result, frees all, and returns the exit code. error: NULL after a success. */
 int key_restore_finish(KeyRestore *restore, const char *error);

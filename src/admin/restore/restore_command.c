@@ -416,7 +416,7 @@ int restore_command_run(const Arguments *arguments) {
     RestoreCommand command = {.admin = admin_from_flags(arguments, "holdwater restore"),
                               .arguments = arguments,
                               .restore = {&command.admin.side, &command.reader, &command.rename},
-                              .keys = {&command.admin.side, &command.reader}};
+                              .keys = {&command.admin.side, &command.reader, arguments}};
     const char *mistake = read_flags(&command, arguments);
 
     if (mistake)

@@ -1,6 +1,7 @@
 #include "command/removal/removal_search.h"
 
 #include "base/bytes.h"
+#include "command/removal/removed_keys.h"
 #include "io/clock.h"
 #include "proto/bucket.h"
 #include "proto/json_members.h"
@@ -37,6 +38,7 @@ typedef struct RemovalSearch {
     int64_t vouched_ns;           /* the end of the newest log that leaves no doubt */
     int64_t doubted_ns;           /* and of the newest that has a gap */
     Buf gaps;                     /* lines */
+    RemovedKeys removed;          /* since wish.since_ns, by all servers' logs */
 } RemovalSearch;
 
 typedef struct Reading {
@@ -128,13 +130,17 @@ static void note_similar(RemovalSearch *owner, Slice stream) {
 }
 
 static void take_effect(Reading *reading, const Effect *effect) {
-    const Slice filter = reading->owner->wish.filter;
+    RemovalSearch *owner = reading->owner;
+    const Slice filter = owner->wish.filter;
 
-    if (effect->time_ns > reading->owner->until_ns)
+    if (effect->time_ns > owner->until_ns ||
+        (filter.len && effect->subject.len &&
+         !(subject_is_valid(effect->subject) && subject_overlaps(filter, effect->subject))))
         return;
-    if (!filter.len || !effect->subject.len ||
-        (subject_is_valid(effect->subject) && subject_overlaps(filter, effect->subject)))
+    if (!owner->wish.since_ns)
         removal_runs_add(&reading->found.runs, effect);
+    else if (effect->time_ns > owner->wish.since_ns)
+        removed_keys_add(&owner->removed, effect);
 }
 
 static void note_time(Reading *reading, int64_t time_ns) {
@@ -160,7 +166,8 @@ static void on_gap(LogRewind *rewind, int64_t from_ns, int64_t to_ns) {
     RemovalSearch *owner = reading->owner;
 
     removal_runs_reach(&reading->found.runs, to_ns);
-    if (from_ns >= owner->until_ns || reading->found.runs.has_latest || reading->found.has_gap ||
+    if (from_ns >= owner->until_ns || to_ns <= owner->wish.since_ns ||
+        reading->found.runs.has_latest || reading->found.has_gap ||
         (reading->found.runs.is_open && !removal_runs_is_unfinished(&reading->found.runs)))
         return;
     reading->found.has_gap = true;
@@ -275,9 +282,11 @@ static Reading reading_begin(RemovalSearch *owner, const char *server, int64_t o
     const Findings *best = &owner->best;
     Reading reading = {{&ops, owner->search->point.key, owner->search->key_before}, owner, server};
 
-    if (leaves_no_doubt(best) &&
-        (best->runs.has_latest || oldest_ns >= seconds_before(best->begin_ns, SAME_REACH_S_MAX)))
+    if (leaves_no_doubt(best) && (best->runs.has_latest || owner->wish.since_ns ||
+                                  oldest_ns >= seconds_before(best->begin_ns, SAME_REACH_S_MAX)))
         reading.floor_ns = best->newest_ns ? best->newest_ns : best->end_ns;
+    if (reading.floor_ns < owner->wish.since_ns)
+        reading.floor_ns = owner->wish.since_ns;
     return reading;
 }
 
@@ -351,6 +360,8 @@ static void write_result(RemovalSearch *owner, Buf *out) {
         buf_append_char(out, '}');
     }
     buf_append_char(out, ']');
+    if (owner->wish.since_ns)
+        removed_keys_write(out, &owner->removed);
     if (best->end_ns) {
         json_add_time(out, "begin", best->begin_ns);
         json_add_time(out, "end", best->end_ns);
@@ -373,4 +384,5 @@ void removal_search_run(StreamSearch *search, RemovalWish wish, Buf *out) {
     write_result(&owner, out);
     buf_done(&owner.similar);
     buf_done(&owner.gaps);
+    removed_keys_done(&owner.removed);
 }

@@ -1,5 +1,6 @@
 /* Finds the last deletion, purge or run of deletes of one stream in the logs of all servers'
- * backups. Its memory does not grow with them. Blocks. */
+ * backups, or the subjects that were removed since a time. Its memory grows only with those
+ * subjects. Blocks. */
 #pragma once
 
 #include "command/removal/log_rewind.h"
@@ -7,14 +8,16 @@
 #include "command/stream_search.h"
 
 typedef struct RemovalWish {
-    Slice filter;    /* only removals of these subjects count; empty: all */
-    bool if_deleted; /* nothing is searched if the newest backup has the stream */
+    Slice filter;     /* only removals of these subjects count; empty: all */
+    bool if_deleted;  /* nothing is searched if the newest backup has the stream */
+    int64_t since_ns; /* not 0: the subjects are wanted that were removed after that time */
 } RemovalWish;
 
 /* search names the stream and the backups; only what is up to its time counts. Appends a JSON
  * object with these members:
  *
  *   removals    the latest first, then the largest few of the day before the backups' end
+ *   filters, hashes  with since_ns, in place of any removals (removed_keys.h)
  *   begin, end  of the log that was read; absent if there is no backup
  *   exists      with if_deleted: the newest backup has the stream
  *   unknown     none of the backups has or had the stream
