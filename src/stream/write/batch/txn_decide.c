@@ -2,8 +2,8 @@
 
 #include "stream/message/stream_subjects.h"
 #include "stream/write/batch/stream_batch.h"
+#include "stream/write/object/put_guard.h"
 #include "stream/write/object/version_guard.h"
-#include "stream/write/put_guard.h"
 #include "stream/write/stream_author.h"
 
 static ApiError invalid(Arena *texts, Slice why) {
