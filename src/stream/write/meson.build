@@ -9,7 +9,7 @@
 # loss/: Replay after the disk has lost entries, and the rebuild of lost index files.
 # purge/: Finding and removing the messages of a purge or a large rollup.
 # schedule/: Scheduled messages.
-# object/: The chunks of objects: reading them, and removing those that nobody needs.
+# object/: What buckets refuse, and the chunks of objects: reading them, and removing those that nobody needs.
 jetstream_sources += files(
   'clock_step.c',
   'config_retry.c',
