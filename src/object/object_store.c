@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "object/object_fence.h"
 #include "proto/subject.h"
+#include "store/format/private_subject.h"
 #include "stream/index/packed.h"
 #include "stream/message/stream_index.h"
 #include "stream/message/stream_subjects.h"
@@ -212,7 +213,7 @@ static bool begin_entry(ObjectStep *step, ApiCall *call, Stream *stream) {
 }
 
 static bool is_private(const TxnOp *op) {
-    return slice_starts_with(op->subject, LIT(OBJECT_PRIVATE_PREFIX));
+    return subject_is_private(op->subject);
 }
 
 /* Then it is allowed in a full account and on a full disk, as a purge is. */

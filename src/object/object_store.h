@@ -8,8 +8,6 @@
 #include "stream/message/stream_read.h"
 #include "stream/write/batch/txn_entry.h"
 
-#define OBJECT_PRIVATE_PREFIX "$HW."
-
 /* The disk has refused a read, and may still have the bytes. */
 #define OBJECT_NOT_READ                                                                            \
     ((ObjectResult){OBJECT_NOT_DONE, LIT("The server cannot read its disk now.")})

@@ -1,10 +1,10 @@
 #include "command/removal/entry_effects.h"
 
 #include "base/bytes.h"
-#include "object/object_store.h"
 #include "object/upload/upload_record.h"
 #include "proto/bucket.h"
 #include "proto/subject.h"
+#include "store/format/private_subject.h"
 #include "stream/index/packed.h"
 #include "stream/message/copy_entry.h"
 #include "stream/write/batch/txn_entry.h"
@@ -35,7 +35,7 @@ static bool marks_object_as_deleted(Slice json) {
 
 /* The pages of a large Redis collection come and go with its key. */
 static bool is_of_page(const Reading *reading, Slice subject) {
-    return reading->has_keys && slice_starts_with(subject, LIT(OBJECT_PRIVATE_PREFIX));
+    return reading->has_keys && subject_is_private(subject);
 }
 
 static void add_message(const Reading *reading, const Record *message) {
