@@ -55,7 +55,11 @@ def a_put_that_is_not_of_its_type_is_refused(context):
         twice = "NATS/1.0\r\nHW-Type: string\r\nHW-Type: list\r\nHW-Type: string\r\n\r\n"
         assert "JSON array" in refusal(put(wire, "$KV.redis0.k", "text", twice))
         assert "large" in refusal(put(wire, "$KV.redis0.k", '{"a":"1"}', HASH | {"HW-Tree": 1}))
-        as_copy = {"HW-Tree": 1, "HW-Copied-From": "old/0", "Nats-Expected-Last-Subject-Sequence": 1}
+        as_copy = {
+            "HW-Tree": 1,
+            "HW-Copied-From": "old/0",
+            "Nats-Expected-Last-Subject-Sequence": 1,
+        }
         edited = '{"length":1,"tree":"AQ==","a":"1"}'
         assert "large" in refusal(put(wire, "$KV.redis0.k", edited, HASH | as_copy))
         assert client.call("HGETALL", "k") == [b"name", b"Ada"]
@@ -65,6 +69,33 @@ def a_put_that_is_not_of_its_type_is_refused(context):
             assert client.call(command, "k") == reply
         assert "error" not in put(wire, "$KV.redis0.k", "", HASH | {"KV-Operation": "DEL"})
         assert client.call("EXISTS", "k") == 0
+
+
+@test(servers=(1,))
+def a_put_with_a_tree_may_only_repeat_the_value_that_it_expects(context):
+    with context.start() as servers, servers.client() as client, servers.wire() as wire:
+        heads = {}
+        for key in "a", "b":
+            push(client, key, range(300))
+            heads[key] = next(one for one in messages(servers) if one.subject.endswith(key))
+        a, b = heads.values()
+        revision = ask(wire, "STREAM.MSG.GET.KV_redis0", {"last_by_subj": a.subject})["message"][
+            "seq"
+        ]
+        expected = {"Nats-Expected-Last-Subject-Sequence": revision, "HW-Copied-From": "old/0"}
+        elsewhere = {"Nats-Expected-Last-Subject-Sequence-Subject": a.subject}
+        for subject, value, headers in [
+            (a.subject, a.data, a.headers),
+            (a.subject, b.data, a.headers | expected),
+            (a.subject, a.data, b.headers | expected),
+            (a.subject, a.data, a.headers | expected | HASH),
+            (b.subject, a.data, a.headers | expected | elsewhere),
+        ]:
+            assert "large" in refusal(put(wire, subject, value, headers))
+        assert "error" not in put(wire, a.subject, a.data, a.headers | expected)
+        assert "wrong last sequence" in refusal(put(wire, a.subject, a.data, a.headers | expected))
+        for key in heads:
+            assert client.call("LRANGE", key, 0, -1) == [element(number) for number in range(300)]
 
 
 @test()

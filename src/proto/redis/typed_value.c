@@ -3,7 +3,6 @@
 #include "base/map.h"
 #include "proto/bucket.h"
 #include "proto/headers.h"
-#include "proto/json_lookup.h"
 #include "proto/redis/collection_json.h"
 
 static const char *const FAULTS[COLLECTION_TYPES] = {
@@ -49,26 +48,6 @@ static const char *find_fault_of_type(Slice name, Slice payload) {
     return NULL;
 }
 
-/* copy-redis fills a large collection by Redis commands, and then adds its own headers by a
- * compare-and-swap with the value that it has read (tree_head_write). */
-static bool is_marked_by_copy(Slice headers, Slice payload) {
-    Slice revision = {0};
-    Buf same = {0};
-
-    if (!header_get(headers, LIT("HW-Copied-From"), &(Slice){0}) ||
-        !header_get(headers, LIT("Nats-Expected-Last-Subject-Sequence"), &revision) ||
-        slice_equal(revision, LIT("0")) || !slice_starts_with(payload, LIT("{")) ||
-        json_check(payload, &(size_t){0}, false, NULL) != OK)
-        return false;
-    const Slice length = json_member(payload, LIT("length")),
-                tree = json_member(payload, LIT("tree"));
-    if (length.len && tree.len)
-        buf_printf(&same, "{\"length\":%.*s,\"tree\":%.*s}", SLICE_ARG(length), SLICE_ARG(tree));
-    const bool is_unedited = slice_equal(buf_slice(&same), payload);
-    buf_done(&same);
-    return is_unedited;
-}
-
 /* Repeated headers count as they do in redis/key_message.c. */
 const char *typed_value_find_fault(Slice headers, Slice payload) {
     Slice type = {0}, name, text;
@@ -84,8 +63,6 @@ const char *typed_value_find_fault(Slice headers, Slice payload) {
             return NULL;
     }
     if (has_tree)
-        return is_marked_by_copy(headers, payload)
-                   ? NULL
-                   : "HW-Tree marks a large collection, which only Redis commands can write";
+        return "HW-Tree marks a large collection, which only Redis commands can write";
     return type.len ? find_fault_of_type(type, payload) : NULL;
 }
