@@ -69,6 +69,7 @@ typedef enum CatalogMessageType {
     CATALOG_ASK_MEMBERSHIP = 62, /* membership.h */
     CATALOG_MEMBERSHIP = 63,
     CATALOG_CHOSEN_LEADER = 70, /* leader_balance.h */
+    CATALOG_REDIS_PORT = 80,    /* redis_master.c */
 } CatalogMessageType;
 
 /* Bytes reserved by max_bytes, by storage. */

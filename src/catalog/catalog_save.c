@@ -4,7 +4,8 @@
  * replicas or members have changed. Version 5 is of a super-cluster: members_save_clusters follows
  * the members. Version 6 has that form in any cluster, and says that REGIONS_LEVEL is committed;
  * each later level has the next version. From version 11 on, a removed member may have the time of
- * its removal. Then come the tombstones, up to the end:
+ * its removal. From version 12 on, a member may be the master of redis_master.h. Then come the
+ * tombstones, up to the end:
  *   u64 index | u32 key_len | u32 facts_len | key | facts
  * A release without them stops reading before, so they need no version.
  * With STATE_HAS_KEYS in the version, key_table_save comes directly behind the streams. */

@@ -65,6 +65,49 @@ bool channel_of_subject(Worker *home, Slice subject, Slice *out_name) {
     return is_channel;
 }
 
+bool channel_is_event(Slice name) {
+    /* Each of these follows a plus or a minus. */
+    static const char *const EVENTS[] = {"config-update-from",
+                                         "convert-to-slave",
+                                         "dup-sentinel",
+                                         "elected-leader",
+                                         "failover-detected",
+                                         "failover-end",
+                                         "failover-end-for-timeout",
+                                         "failover-state-reconf-slaves",
+                                         "failover-state-select-slave",
+                                         "failover-state-send-slaveof-noone",
+                                         "failover-state-wait-promotion",
+                                         "fix-slave-config",
+                                         "monitor",
+                                         "new-epoch",
+                                         "odown",
+                                         "promoted-slave",
+                                         "reboot",
+                                         "replica-reconf-done",
+                                         "reset-master",
+                                         "role-change",
+                                         "sdown",
+                                         "selected-slave",
+                                         "sentinel",
+                                         "sentinel-address-switch",
+                                         "slave",
+                                         "slave-reconf-done",
+                                         "slave-reconf-inprog",
+                                         "slave-reconf-sent",
+                                         "switch-master",
+                                         "tilt",
+                                         "try-failover",
+                                         "vote-for-leader"};
+
+    if (!name.len || (name.ptr[0] != '+' && name.ptr[0] != '-'))
+        return false;
+    for (size_t i = 0; i < sizeof EVENTS / sizeof *EVENTS; i++)
+        if (slice_equal(slice_from_at(name, 1), slice_of_text(EVENTS[i])))
+            return true;
+    return false;
+}
+
 bool channel_matches(Slice pattern, Slice name, size_t *steps) {
     return name.len ? redis_key_matches_within(pattern, name, steps) : !pattern.len;
 }

@@ -19,6 +19,7 @@ enum {
 #define CHANNEL_TOO_LONG    "ERR a channel or pattern may have at most 1024 bytes"
 #define CHANNEL_TOO_LARGE   "ERR the message exceeds the maximum allowed size (max_payload)"
 #define CHANNEL_NOT_ALLOWED "NOPERM No permissions to access a channel"
+#define CHANNEL_IS_EVENT    CHANNEL_NOT_ALLOWED " (only the server publishes Sentinel's events)"
 
 /* These are the channels of one application. It is used on the worker of its account. */
 typedef struct Channels {
@@ -33,6 +34,10 @@ typedef enum ChannelKind { CHANNEL_NAME, CHANNEL_PATTERN, CHANNEL_KINDS } Channe
 Slice channels_subject(Channels channels, ChannelKind kind, Slice name);
 /* False means that the subject is no channel. It may be one of any bucket. */
 bool channel_of_subject(Worker *home, Slice subject, Slice *out_name);
+
+/* Whether Sentinel has an event of that name. Its clients act on those, even by logging in at the
+ * address in a message, so only the server publishes there. */
+bool channel_is_event(Slice name);
 
 /* This works like redis_key_matches_within, but as in Redis no star matches an empty name. */
 bool channel_matches(Slice pattern, Slice name, size_t *steps);

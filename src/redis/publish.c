@@ -11,6 +11,8 @@ void unit_publish(Unit *unit, RedisArgs args) {
 
     if (name.len > CHANNEL_NAME_BYTES_MAX) {
         resp_write_error(unit->out, LIT(CHANNEL_TOO_LONG));
+    } else if (channel_is_event(name)) {
+        resp_write_error(unit->out, LIT(CHANNEL_IS_EVENT));
     } else if (payload.len > unit->request.value_bytes_max) {
         resp_write_error(unit->out, LIT(CHANNEL_TOO_LARGE));
     } else {

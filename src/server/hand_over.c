@@ -1,6 +1,7 @@
 #include "server/hand_over.h"
 
 #include "base/mem.h"
+#include "catalog/meta/redis_master.h"
 #include "catalog/meta/step_down.h"
 #include "cluster/link.h"
 #include "io/clock.h"
@@ -25,6 +26,8 @@ static void visit(Gather *gather, Worker *here) {
         return;
     hand_over->under_way += step_down_all(here->jetstream);
     hand_over->under_way += here->jetstream->ending_sets;
+    hand_over->under_way +=
+        here->jetstream->catalog && redis_master_is_handing_over(here->jetstream->catalog);
     here->jetstream->is_stopping = hand_over->is_stopping;
     hand_over->under_way += hand_over->is_stopping && here->jetstream->unsent_bytes > 0;
 }

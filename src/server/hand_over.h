@@ -1,5 +1,6 @@
 /* HandOver: a server that leaves gives the lead of its groups to other servers first, so that
- * clients do not wait for elections. On the main worker. */
+ * clients do not wait for elections. As Sentinel's master it also waits for its successor. On the
+ * main worker. */
 #pragma once
 
 #include "io/timer.h"

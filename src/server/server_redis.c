@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/slice_list.h"
 #include "config/advertise.h"
+#include "io/addresses.h"
 #include "proto/url.h"
 #include "server/server_private.h"
 #include "tls/tls_verify.h"
@@ -41,6 +42,28 @@ RedisAddress server_redis_address(const Options *all, uint16_t port, Arena *aren
     return (RedisAddress){arena_copy(arena, host), port};
 }
 
+typedef struct FirstHost {
+    Arena *arena;
+    Slice host;
+} FirstHost;
+
+static void keep_first(void *cookie, Slice host) {
+    FirstHost *first = cookie;
+
+    if (!first->host.len)
+        first->host = arena_copy(first->arena, host);
+}
+
+RedisAddress server_redis_cluster_address(const Options *all, uint16_t port, Arena *arena) {
+    const RedisAddress own = server_redis_address(all, port, arena);
+    FirstHost first = {arena};
+
+    if (own.host.len || !own.port)
+        return own;
+    addresses_each(keep_first, &first);
+    return (RedisAddress){first.host.len ? first.host : LIT("127.0.0.1"), own.port};
+}
+
 void server_add_redis_use(void *cookie, const Worker *here, RedisUse *sum) {
     const Server *server = cookie;
     RedisStats stats = {0};
@@ -70,8 +93,10 @@ static RedisSettings make_settings(void *cookie) {
         .arena = arena,
         .service = arena_copy(arena, server->options->redis.name),
         .own = server_redis_address(server->options, server->facts.redis_port, arena),
+        .in_cluster =
+            server_redis_cluster_address(server->options, server->facts.redis_port, arena),
         .has_scripts = !server->options->redis.refuses_scripts,
-        .is_stopping = server->redis_listener == NULL};
+        .is_stopping = server->redis_listener == NULL || server->monitor.is_lame_duck};
 
     for (size_t i = 0; i < server->options->bucket_count; i++)
         if (server->options->buckets[i].is_kv)

@@ -153,6 +153,7 @@ static void begin_lame_duck(Server *server) {
     if (server->monitor.is_lame_duck || server->is_stopping)
         return;
     server->monitor.is_lame_duck = true;
+    server_tell_redis(server);
     timer_init(&server->lame_duck_delay, send_clients_away);
     if (delay_ns == 0) {
         send_clients_away(&server->lame_duck_delay);

@@ -55,12 +55,9 @@ static void add_listener(UrlList *list, Slice host, uint16_t port, Slice adverti
 /* Sentinel's clients count each address as a server, so there is only one. */
 static void add_redis(const Server *server, UrlList *list) {
     const RedisAddress own =
-        server_redis_address(server->options, server->facts.redis_port, list->arena);
-    const size_t before = list->urls.len;
+        server_redis_cluster_address(server->options, server->facts.redis_port, list->arena);
 
-    add_listener(list, own.host.len ? own.host : LIT("0.0.0.0"), own.port, (Slice){0});
-    if (list->urls.len > before)
-        list->urls.len = before + 1;
+    add_listener(list, own.host, own.port, (Slice){0});
 }
 
 static void add_own(const Server *server, unsigned kind, UrlList *list) {

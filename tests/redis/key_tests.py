@@ -277,7 +277,9 @@ def costly_patterns_and_oversized_strings_get_an_error(context):
             ("BITFIELD", key, "SET", "u8", 2**31, 1),
         ]
         assert client.pipeline([*growing, ("GET", key)]) == [too_large] * 3 + [b"v"]
-        assert client.call("MEMORY", "doctor") == Error("ERR MEMORY DOCTOR is not supported")
+        assert client.call("MEMORY", "doctor") == Error(
+            "ERR unknown subcommand 'doctor'. Try MEMORY HELP. (MEMORY DOCTOR is not supported)"
+        )
 
 
 @test(servers=(1,))

@@ -32,7 +32,8 @@ def the_reference_lists_each_command_and_the_port_refuses_the_others_by_name(con
     assert listed("Refused commands") == in_table("REFUSED")
     with context.start() as servers, servers.client() as client:
         for name in listed("Refused commands"):
-            assert client.call(name.lower()) == Error(f"ERR {name} is not supported")
+            words = f"ERR unknown command '{name.lower()}', with args beginning with: 'k'"
+            assert client.call(name.lower(), "k") == Error(f"{words} ({name} is not supported)")
         rows = re.findall(
             r"(?m)^\| ([A-Z]+) \| (.*) \|$", text_of("reference/redis.md", "Commands")
         )

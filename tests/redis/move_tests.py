@@ -252,8 +252,8 @@ def large_collections_need_the_rights_to_the_whole_bucket(context):
         before = last_revision(wire)
         for verb, body, reply in (
             ("READ", b"LLEN queue\r\nLLEN none\r\n", b"*2\r\n:200\r\n:0\r\n"),
-            ("READ", b"DEL queue\r\n", b"-ERR DEL is not supported"),
-            ("WRITE", b"DEL queue\r\nFLUSHDB\r\n", b"-ERR FLUSHDB is not supported"),
+            ("READ", b"DEL queue\r\n", b"-ERR unknown command 'del'"),
+            ("WRITE", b"DEL queue\r\nFLUSHDB\r\n", b"-ERR unknown command 'flushdb'"),
             ("WRITE", b"DEL queue\r\n*2\r\n$3\r\nDEL", b"-ERR the request must consist of"),
             ("WRITE", b"DEL queue\r\n" * 1001, b"-ERR the request must consist of"),
             ("WRITE", b"RPUSH queue\r\n", b"-ERR wrong number of arguments"),

@@ -14,6 +14,7 @@ from lib.paths import ROOT
 from lib.resp.deployments import ACCOUNTS
 from lib.resp.production import CACHE, production
 from lib.resp.samples import LARGE, TYPES, contents, fill
+from lib.resp.sentinel import until_agreed
 from lib.resp.wire import Resp
 from lib.server import HANG_S, until
 from lib.wire import Wire
@@ -56,10 +57,8 @@ def the_url_of_a_key_reaches_the_port_that_init_has_set_up(context):
                 in cluster.command("status", "--wait")
             )
 
-        for member in cluster:
-            with cluster.client(member.name) as client:
-                address = client.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
-                assert address == [member.host.encode(), b"%d" % cluster.redis_port]
+        with cluster.client("n1") as n1, cluster.client("n2") as n2, cluster.client("n3") as n3:
+            until_agreed([n1, n2, n3], {(member.host, cluster.redis_port): member for member in cluster})
 
         with (
             cluster.client() as client,

@@ -3,6 +3,7 @@
 import socket
 import urllib.request
 
+from lib.cluster.rig import ask
 from lib.resp.valkey import Valkey, valkey_program
 from lib.resp.wire import Error, encode
 from lib.run_script import try_run
@@ -39,6 +40,7 @@ AS_IN_VALKEY = [
     b"HELLO 4\r\nHELLO x\r\nHELLO 3 NOSUCH\r\nHELLO 3 AUTH a\r\nHELLO 3 SETNAME 'a b'\r\nGET none\r\nAUTH a b c\r\n",
     b"CLIENT SETNAME 'a b'\r\nCLIENT SETNAME\r\nCLIENT SETNAME a\r\nCLIENT GETNAME\r\nCLIENT SETINFO x y\r\n",
     b"WAIT 0 0\r\nWAIT x 0\r\nWAIT 0 x\r\nWAIT 0 -1\r\nROLE\r\nREADONLY\r\nREADWRITE\r\nFLUSHALL x\r\n",
+    b"WAITAOF x 0 0\r\nWAITAOF 2 0 0\r\nWAITAOF 0 x 0\r\nWAITAOF 0 -1 0\r\nWAITAOF 0 0 x\r\nWAITAOF 0 0 -1\r\nWAITAOF 0 0\r\n",
     b"COMMAND GETKEYS MSET a 1 b 2\r\nCOMMAND GETKEYS PING\r\nCOMMAND GETKEYS X\r\nCOMMAND INFO nosuch\r\n",
     b"CONFIG GET nosuch\r\nCONFIG GET DATABASE?\r\nCONFIG GET maxmemory-policy\r\nCONFIG GET\r\nINFO nosuch\r\n",
 ]
@@ -58,7 +60,41 @@ def clients(client, *filters):
 def a_tool_that_asks_for_modules_finds_none(context):
     with context.start(conf="") as servers, servers.client(password=None) as client:
         assert client.call("MODULE", "LIST") == []
-        assert client.call("MODULE", "LOAD", "x") == Error("ERR MODULE LOAD is not supported")
+        assert client.call("MODULE", "LOAD", "x") == Error("ERR unknown subcommand 'LOAD'. Try MODULE HELP. (MODULE LOAD is not supported)")
+
+
+@test(servers=(1,))
+def a_refusal_begins_with_the_words_of_a_Valkey_that_lacks_the_command(context):
+    """Only the name differs: Valkey is asked for one that it does not have."""
+    probes = [
+        (("PFadd", "k", "v"), "PFadd", "PFADD"),
+        (("CLIENT", "tracking", "on"), "tracking", "CLIENT TRACKING"),
+        (("SCRIPT", "kill"), "kill", "SCRIPT KILL"),
+        (("COMMAND", "DOCS"), "DOCS", "COMMAND DOCS without names"),
+        (("COMMAND", "LIST", "FILTERBY", "MODULE", "x"), "FILTERBY", "COMMAND LIST FILTERBY"),
+        (("EVAL", "return redis.pcall(ARGV[1], 'k')", 0, "pfcount"), "pfcount", "PFCOUNT"),
+    ]
+    with context.start() as servers, servers.client() as client, Valkey() as valkey, valkey.resp() as genuine:
+        for words, name, refused in probes:
+            lacking = genuine.call(*("nosuch" if word == name else word for word in words)).text.replace("nosuch", name)
+            assert client.call(*words) == Error(f"{lacking.rstrip()} ({refused} is not supported)")
+
+
+@test()
+def WAITAOF_counts_the_disks_that_have_the_writes(context):
+    with context.start(redis="databases: [disk, memory]") as servers, servers.client() as client, servers.wire() as wire:
+        memory = {"name": "KV_memory", "subjects": ["$KV.memory.>"], "max_msgs_per_subject": 1, "storage": "memory"}
+        ask(wire, "STREAM.CREATE.KV_memory", memory)
+        assert client.call("WAITAOF", 0, 0, 0) == [1, 0]
+        client.ok("SET", "k", "v")
+        until(lambda: client.call("WAITAOF", 1, 1, 0) == [1, len(servers) // 2], "the count of the disks")
+        assert client.pipeline([("SELECT", 1), ("SET", "k", "v"), ("WAITAOF", 1, 0, 0)]) == ["OK", "OK", [0, 0]]
+
+
+@test(servers=(1,))
+def WAITAOF_counts_no_disk_with_a_sync_interval(context):
+    with context.start(jetstream='sync_interval: "1m"') as servers, servers.client() as client:
+        assert client.pipeline([("SET", "k", "v"), ("WAITAOF", 1, 0, 0)]) == ["OK", [0, 0]]
 
 
 @test(servers=(1,))
@@ -208,7 +244,10 @@ def monitoring_lists_a_connection_and_counts_refusals(context):
         assert (line["name"], line["db"], line["lib-name"], line["addr"]) == ("shop", "0", "lib", f"127.0.0.1:{row['port']}")
 
         replies = client.pipeline([("MONITOR",), ("monitor",), ("CONFIG", "set", "a", "b"), ("NOSUCH",)])
-        assert replies[1:3] == [Error("ERR MONITOR is not supported"), Error("ERR CONFIG SET is not supported")]
+        assert replies[1:3] == [
+            Error("ERR unknown command 'monitor', with args beginning with: (MONITOR is not supported)"),
+            Error("ERR unknown subcommand 'set'. Try CONFIG HELP. (CONFIG SET is not supported)"),
+        ]
         with urllib.request.urlopen(servers[0].monitor + "/metrics", timeout=HANG_S) as page:
             lines = [line for line in page.read().decode().splitlines() if line.startswith("holdwater_redis_refused")]
         counts = {line.split('command="')[1].split('"')[0]: int(line.split()[-1]) for line in lines}

@@ -19,6 +19,7 @@
 #include "catalog/meta/cluster_level.h"
 #include "catalog/meta/membership.h"
 #include "catalog/meta/reassign.h"
+#include "catalog/meta/redis_master.h"
 #include "catalog/meta/restore_points.h"
 #include "catalog/meta/start_wait.h"
 #include "catalog/meta/super_cluster.h"
@@ -56,6 +57,7 @@ static void on_timer(Timer *timer) {
         super_cluster_tick(cluster->catalog);
         s3_ports_tick(cluster->catalog);
     }
+    redis_master_tick(cluster->redis_master);
     key_cache_tick(cluster->catalog->js->keys);
     archive_watch_tick(cluster->archives);
     advise_lost_quorums(cluster->catalog);
@@ -92,6 +94,7 @@ void catalog_on_linked(Catalog *catalog, Slice server) {
         catalog_tell_own_leads(catalog, server);
         tell_back(catalog, server);
         catalog->cluster->sizes = (SizeReports){0};
+        redis_master_tick(catalog->cluster->redis_master);
     }
 }
 
@@ -99,6 +102,7 @@ void catalog_on_unlinked(Catalog *catalog, Slice server) {
     server_summary_forget(catalog, server);
     if (catalog->members)
         members_note_lost(catalog->members, server);
+    redis_master_wake(catalog);
 }
 
 void catalog_on_dial_failed(Catalog *catalog, Slice server, bool is_refused) {
@@ -167,6 +171,8 @@ void catalog_on_message(Catalog *catalog, Slice server, uint8_t kind, Slice body
         key_users_on_question(catalog, server, body);
     else if (kind == CATALOG_S3_PORT)
         s3_ports_on_message(catalog, server, body);
+    else if (kind == CATALOG_REDIS_PORT)
+        redis_master_on_message(catalog->cluster->redis_master, server, body);
     else if (kind == CATALOG_ASK)
         survey_on_question(catalog, server, body);
     else if (kind == CATALOG_ANSWER && body.len >= sizeof number) {
@@ -195,6 +201,7 @@ void catalog_join_cluster(Catalog *catalog) {
     timer_set(home, &cluster->timer, home->now_ns);
     cluster->restore_points = restore_points_new(catalog);
     cluster->history = cluster_history_new(catalog);
+    cluster->redis_master = redis_master_new(catalog);
     catalog->cluster = cluster;
     for (unsigned i = 0; i < home->count && journal_is_restoring(home->journal); i++)
         home->all[i]->jetstream->restored_ns = clock_wall_ns();
@@ -223,6 +230,7 @@ void catalog_leave_cluster(Catalog *catalog) {
     membership_stop(catalog);
     archive_watch_free(cluster->archives);
     own_report_free(cluster->own_report);
+    redis_master_free(cluster->redis_master);
     server_summaries_done(catalog);
     for (size_t i = 0; i < cluster->count; i++)
         neighbour_done(&cluster->all[i]);

@@ -31,6 +31,7 @@ struct CatalogCluster {
     struct MembershipWait *membership_wait;
     struct ArchiveWatch *archives;
     struct OwnReport *own_report;
+    struct RedisMaster *redis_master;
     Timer timer;
     Neighbour all[NEIGHBOURS_MAX];
     size_t count;

@@ -11,6 +11,7 @@
 #include "catalog/meta/lone_member.h"
 #include "catalog/meta/membership.h"
 #include "catalog/meta/reassign.h"
+#include "catalog/meta/redis_master.h"
 #include "catalog/meta/super_cluster.h"
 #include "stream/write/usage.h"
 
@@ -339,6 +340,7 @@ void neighbours_on_report(CatalogCluster *cluster, Slice name, Slice body) {
     if (member) {
         meta_replica_check(catalog, member);
         cluster_level_consider(catalog);
+        redis_master_wake(catalog);
         catalog_release_for_servers(catalog, member->server);
     }
     if (is_back)

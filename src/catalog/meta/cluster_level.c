@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "catalog/keys/catalog_keys.h"
+#include "catalog/meta/redis_master.h"
 #include "journal/maintenance/share.h"
 
 enum { COMMITTED_LEVELS = OWN_LEVEL - COMMITTED_LEVEL_MIN + 1 };
@@ -89,6 +90,7 @@ void cluster_level_raise(Catalog *catalog, uint8_t level) {
     if (level >= SHARED_NAME_LEVEL)
         atomic_count_set(&catalog->js->shared_id, members_cluster(catalog->members));
     journal_request_share(catalog->js->journal);
+    redis_master_wake(catalog);
     if (catalog->is_started)
         LOG_INFO("JetStream cluster has a new level", "level=%u", level);
 }

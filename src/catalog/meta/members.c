@@ -193,6 +193,19 @@ size_t members_each_remote(const Members *members, const RemoteServer **list, si
     return count;
 }
 
+const Member *members_redis_master(const Members *members, const Member *near) {
+    for (size_t i = 0; i < members->all.len; i++)
+        if (members->all.at[i].is_redis_master && member_is_near(&members->all.at[i], near))
+            return &members->all.at[i];
+    return NULL;
+}
+
+void members_set_redis_master(Members *members, const Member *master) {
+    for (size_t i = 0; i < members->all.len; i++)
+        if (member_is_near(&members->all.at[i], master))
+            members->all.at[i].is_redis_master = &members->all.at[i] == master;
+}
+
 void members_set_leader(Members *members, uint32_t number) {
     members->leader = number;
     members->have_had_leader |= number != 0;
@@ -295,6 +308,7 @@ enum {
     META_REPLICA_GIVEN_UP = 1,
     META_REPLICA_EVACUATED = 2, /* from INTEGRITY_LEVEL on */
     META_REPLICA_UNAWARE = 4,   /* from CAPACITY_LEVEL on; i64 Member.removed_unaware_ns follows */
+    META_REPLICA_REDIS_MASTER = 8, /* from SECOND_REDIS_LEVEL on */
 };
 
 typedef struct __attribute__((packed)) SavedMetaReplica {
@@ -323,7 +337,8 @@ void members_save(const Members *members, Buf *out) {
             member->removed_unaware_ns && members_committed_level(members) >= CAPACITY_LEVEL;
         const uint8_t flags = (member->is_given_up ? META_REPLICA_GIVEN_UP : 0) |
                               (member->is_evacuated ? META_REPLICA_EVACUATED : 0) |
-                              (is_unaware ? META_REPLICA_UNAWARE : 0);
+                              (is_unaware ? META_REPLICA_UNAWARE : 0) |
+                              (member->is_redis_master ? META_REPLICA_REDIS_MASTER : 0);
         const SavedMetaReplica saved = {member->level, flags, member->meta_replica,
                                         member->meta_replica_request};
         buf_append_bytes(out, &saved, sizeof saved);
@@ -370,6 +385,7 @@ Status members_load(Members *members, Slice *from) {
         member->level = saved.level;
         member->is_given_up = saved.flags & META_REPLICA_GIVEN_UP;
         member->is_evacuated = saved.flags & META_REPLICA_EVACUATED;
+        member->is_redis_master = saved.flags & META_REPLICA_REDIS_MASTER;
         member->meta_replica = saved.meta_replica;
         member->meta_replica_request = saved.request;
         member->removed_unaware_ns = 0;

@@ -62,8 +62,9 @@ typedef struct Member {
     MemberState state;
     UnfitReason unfit_reason; /* of RemoteServer.unfit_until_ns */
     uint8_t level;
-    bool is_given_up;  /* by META.RESCUE: if it is replaced, streams do not wait for its store */
-    bool is_evacuated; /* by an operator. It outlasts the states that a restore passes through */
+    bool is_given_up;     /* by META.RESCUE: if it is replaced, streams do not wait for its store */
+    bool is_evacuated;    /* by an operator. It outlasts the states that a restore passes through */
+    bool is_redis_master; /* of its region (redis_master.h) */
     uint32_t meta_replica;         /* the incarnation of its replica of the meta group */
     uint64_t meta_replica_request; /* the request that gave it this meta replica */
     /* Wall time of its removal, if it was silent then and may go on accepting stored keys
@@ -98,6 +99,10 @@ static inline Slice member_name(const Member *member) {
 static inline Slice member_cluster(const Member *member) {
     const char *name = member->recorded_cluster ? member->recorded_cluster : member->cluster;
     return name ? slice_of_text(name) : (Slice){0};
+}
+/* Both are in the same cluster of a super-cluster, or there is only one cluster. */
+static inline bool member_is_near(const Member *member, const Member *other) {
+    return member->recorded_cluster == other->recorded_cluster;
 }
 static inline uint64_t member_replica(const Member *member) {
     return replica_of(member->server->number, member->meta_replica);
@@ -159,6 +164,10 @@ size_t members_each_remote(const Members *members, const RemoteServer **list, si
 /* The level that the catalog requires of all; 0: none. */
 uint8_t members_committed_level(const Members *members);
 void members_commit_level(Members *members, uint8_t level);
+
+/* The master of the members that are near that one. It may be gone. NULL: none was chosen. */
+const Member *members_redis_master(const Members *members, const Member *near);
+void members_set_redis_master(Members *members, const Member *master);
 
 /* The number of the meta leader; 0 = none is known. */
 void members_set_leader(Members *members, uint32_t number);

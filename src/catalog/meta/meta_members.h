@@ -25,6 +25,7 @@ typedef enum ServerChangeKind {
     SERVER_LOSE = 9,    /* its cluster is lost. value 1: by a rescue. FAILOVER_LEVEL */
     /* value: Member.is_evacuated. From INTEGRITY_LEVEL on, in place of SERVER_EVACUATE. */
     SERVER_SET_EVACUATED = 10,
+    SERVER_SET_REDIS_MASTER = 11, /* of its region (redis_master.h). SECOND_REDIS_LEVEL */
 } ServerChangeKind;
 
 /* The payload of RECORD_SERVER, little-endian. SERVER_LEVEL is a RECORD_MEMBER, which releases of

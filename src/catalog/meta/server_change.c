@@ -5,6 +5,7 @@
 #include "catalog/keys/revocation.h"
 #include "catalog/meta/meta_members.h"
 #include "catalog/meta/reassign.h"
+#include "catalog/meta/redis_master.h"
 #include "catalog/meta/super_cluster.h"
 #include "catalog/plan/removal_check.h"
 #include "catalog/plan/take_back.h"
@@ -112,6 +113,10 @@ static void change_member(Catalog *catalog, Member *member, ServerChange change,
             take_back_forget_cancels(catalog);
         log_change(catalog, member, change.value ? "evacuated" : "no longer evacuated");
         break;
+    case SERVER_SET_REDIS_MASTER:
+        members_set_redis_master(catalog->members, member);
+        log_change(catalog, member, "the master for the clients of Sentinel");
+        break;
     case SERVER_LEAVE:
         set_state(catalog, member, MEMBER_LEAVING, "leaving");
         change_assignments(catalog, member, now_ns);
@@ -159,6 +164,7 @@ void server_change_apply(Catalog *catalog, const Record *record, ApiCall *call) 
         catalog->has_changed_members = true;
         change_member(catalog, member, change, record->time_ns);
         reconciler_wake(catalog, NULL);
+        redis_master_wake(catalog);
     } else if (member && change.kind == SERVER_GIVE_UP) {
         member->removed_unaware_ns = 0;
     }

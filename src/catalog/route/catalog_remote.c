@@ -6,6 +6,7 @@
 #include "catalog/meta/barrier.h"
 #include "catalog/meta/cluster_level.h"
 #include "catalog/meta/reassign.h"
+#include "catalog/meta/redis_master.h"
 #include "catalog/meta/start_wait.h"
 #include "catalog/meta/super_cluster.h"
 #include "catalog/route/local_answer.h"
@@ -75,6 +76,7 @@ void catalog_on_leader(Catalog *catalog, uint32_t number) {
     advise_meta_leader(catalog);
     start_wait_note_meta_leader(catalog);
     cluster_level_consider(catalog);
+    redis_master_wake(catalog);
     catalog_release_all(catalog);
 }
 

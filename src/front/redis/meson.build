@@ -6,6 +6,7 @@ redis_port_sources = files(
   'redis_dispatch.c',
   'redis_info.c',
   'redis_login.c',
+  'redis_master.c',
   'redis_multi.c',
   'redis_pipeline.c',
   'redis_port.c',
@@ -18,6 +19,7 @@ redis_port_sources = files(
   'redis_subscribe.c',
   'redis_survey.c',
   'redis_sync.c',
+  'redis_wait.c',
 )
 redis_port_lib = static_library('redis_port', redis_port_sources, include_directories: inc,
   dependencies: [client_dep])

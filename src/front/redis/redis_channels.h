@@ -13,6 +13,8 @@ RedisHandler redis_run_subscribe, redis_run_psubscribe, redis_run_unsubscribe,
     redis_run_punsubscribe;
 /* This is PortOps.deliver. */
 void redis_deliver(Port *port, Sub *sub, const Message *message);
+/* Sends one of Sentinel's events to the subscriptions of the connection that match. */
+void redis_deliver_event(RedisConnection *connection, Slice channel, Slice payload);
 size_t redis_subscription_count(const RedisConnection *connection, ChannelKind kind);
 /* A connection of RESP2 that has subscriptions runs few commands. True: this has written the reply.
  */
@@ -32,6 +34,11 @@ void redis_free_subscriptions(RedisConnection *connection);
  * theirs, but for two seconds at most. then gets a copy of args, and writes the reply. A server
  * without a cluster calls it at once. */
 void redis_sync(RedisConnection *connection, RedisHandler *then, RedisArgs args, RespOut out);
+/* The connection waits in the list until redis_wake_all, but for wait_ns at most. then is called as
+ * by redis_sync. */
+void redis_wait_in(RedisConnection *connection, List *list, uint64_t wait_ns, RedisHandler *then,
+                   RedisArgs args);
+void redis_wake_all(Worker *home, List *list);
 
 /* ---- redis_pubsub.c ---- */
 

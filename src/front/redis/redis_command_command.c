@@ -70,7 +70,8 @@ static void write_docs(RedisArgs names, RespOut out) {
     size_t count = 0;
 
     if (names.len == 0) {
-        resp_write_error(out, LIT("ERR COMMAND DOCS without names is not supported"));
+        resp_write_error(out, LIT("ERR unknown subcommand 'DOCS'. Try COMMAND HELP. (COMMAND DOCS "
+                                  "without names is not supported)"));
         return;
     }
     for (size_t i = 0; i < names.len; i++)
@@ -127,7 +128,7 @@ void redis_run_command(RedisConnection *connection, RedisArgs args, RespOut out)
     } else if (redis_is_word(args.at[1], "list") && rest.len == 0) {
         write_all(write_name, out);
     } else if (redis_is_word(args.at[1], "list")) {
-        resp_write_error(out, LIT("ERR COMMAND LIST FILTERBY is not supported"));
+        resp_write_error(out, LIT("ERR syntax error (COMMAND LIST FILTERBY is not supported)"));
     } else if (redis_is_word(args.at[1], "docs")) {
         write_docs(rest, out);
     } else if (redis_is_word(args.at[1], "getkeys")) {

@@ -20,7 +20,7 @@ typedef struct PortCommand {
     unsigned flags;
 } PortCommand;
 
-static RedisHandler run_function, run_module, run_quit, run_read_mode, run_wait;
+static RedisHandler run_function, run_module, run_quit, run_read_mode;
 
 static const PortCommand PORT_COMMANDS[REDIS_COMMAND_COUNT] = {
     [REDIS_COMMAND_auth] = {redis_run_auth, NOT_IN_MULTI},
@@ -49,7 +49,8 @@ static const PortCommand PORT_COMMANDS[REDIS_COMMAND_COUNT] = {
     [REDIS_COMMAND_subscribe] = {redis_run_subscribe, NOT_IN_MULTI},
     [REDIS_COMMAND_unsubscribe] = {redis_run_unsubscribe, NOT_IN_MULTI},
     [REDIS_COMMAND_unwatch] = {redis_run_unwatch, PASSES_CALL},
-    [REDIS_COMMAND_wait] = {run_wait, PASSES_CALL},
+    [REDIS_COMMAND_wait] = {redis_run_wait, PASSES_CALL},
+    [REDIS_COMMAND_waitaof] = {redis_run_waitaof},
 };
 
 static void run_quit(RedisConnection *connection, RedisArgs args, RespOut out) {
@@ -82,19 +83,16 @@ static void run_read_mode(RedisConnection *connection, RedisArgs args, RespOut o
     resp_write_ok(out);
 }
 
-/* A write is answered only once a majority has it, so there is nothing to wait for. The reply
- * counts the other replicas of that majority. */
-static void run_wait(RedisConnection *connection, RedisArgs args, RespOut out) {
-    int64_t wanted, timeout_ms;
-
-    if (!resp_parse_integer(args.at[1], &wanted))
-        resp_write_error(out, LIT("ERR value is not an integer or out of range"));
-    else if (!resp_parse_integer(args.at[2], &timeout_ms))
-        resp_write_error(out, LIT("ERR timeout is not an integer or out of range"));
-    else if (timeout_ms < 0)
-        resp_write_error(out, LIT("ERR timeout is negative"));
+/* Load balancers check with PING. Redis answers so on a replica that has lost its master. */
+static void run_plain(const RedisConnection *connection, const RedisCommand *command,
+                      RedisArgs args, RespOut out) {
+    if (command->id == REDIS_COMMAND_ping && !redis_has_majority(connection->worker))
+        resp_write_error(out,
+                         LIT("MASTERDOWN Link with MASTER is down and replica-serve-stale-data "
+                             "is set to 'no'. (This server reaches no majority of its "
+                             "cluster)"));
     else
-        resp_write_integer(out, redis_replicas(connection) / 2);
+        redis_run_plain(command, args, clock_wall_ns(), out);
 }
 
 void redis_reject(RedisConnection *connection, RespOut out) {
@@ -196,7 +194,7 @@ static bool run(RedisConnection *connection, const RedisCommand *command, RedisA
     else if (size > PASSING_BYTES_MAX && !redis_pipeline_is_empty(connection))
         return false;
     else
-        redis_run_plain(command, args, clock_wall_ns(), out);
+        run_plain(connection, command, args, out);
     return true;
 }
 

@@ -67,7 +67,11 @@ static void write_stats(const RedisConnection *connection, const RedisSizes *siz
 
 static void write_replication(const RedisConnection *connection, const RedisSizes *sizes,
                               Buf *out) {
-    buf_append_lit(out, "role:master\r\nconnected_slaves:0\r\nmaster_repl_offset:0\r\n");
+    if (redis_has_majority(connection->worker))
+        buf_append_lit(out, "role:master\r\n");
+    else
+        buf_append_lit(out, "role:slave\r\nmaster_link_status:down\r\n");
+    buf_append_lit(out, "connected_slaves:0\r\nmaster_repl_offset:0\r\n");
 }
 
 static void write_cluster(const RedisConnection *connection, const RedisSizes *sizes, Buf *out) {

@@ -30,6 +30,7 @@ RedisPort *redis_port_new(Worker *main, const RedisFacts *facts) {
         port->workers[i].port = port;
         list_init(&port->workers[i].connections);
         list_init(&port->workers[i].closed_calls);
+        list_init(&port->workers[i].master.askers);
     }
     return port;
 }
@@ -41,6 +42,7 @@ void redis_port_free(RedisPort *port) {
         map64_done_with_values(&port->workers[i].counts);
         buf_done(&port->workers[i].reply);
         buf_done(&port->workers[i].message_head);
+        buf_done(&port->workers[i].master.host);
         redis_free_closed_calls(&port->workers[i]);
     }
     mem_free(port);
@@ -57,6 +59,7 @@ static void settings_arrive(Worker *here, Mail *mail) {
     LIST_FOR_EACH(link, &sent->worker->connections) {
         CONTAINER_OF(link, RedisConnection, link)->knows_database = false;
     }
+    redis_master_on_settings(sent->worker);
     mem_free(sent);
 }
 

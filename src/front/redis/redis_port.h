@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/vec.h"
+#include "catalog/meta/master_choice.h"
 #include "front/redis/redis_rights.h"
 #include "object/bucket/declared_bucket.h"
 
@@ -15,16 +16,12 @@ typedef struct RedisFacts {
     uint16_t port;
 } RedisFacts;
 
-typedef struct RedisAddress {
-    Slice host;
-    uint16_t port;
-} RedisAddress;
-
 /* Each worker owns a copy. */
 typedef struct RedisSettings {
     Arena *arena;            /* It has the texts. */
     Slice service;           /* Sentinel's clients ask for this name. */
     RedisAddress own;        /* Without a host, a client is told the one that it has reached. */
+    RedisAddress in_cluster; /* The other servers name this one. It has a host. */
     VEC(RedisAddress) peers; /* These are the Redis ports of the cluster's other servers. */
     VEC(DeclaredBucket) declared; /* These are the configuration's key-value buckets. */
     bool has_scripts;

@@ -18,6 +18,15 @@ typedef struct RedisCounts {
     uint64_t connected, blocked, total_connections, commands;
 } RedisCounts;
 
+/* What a worker knows of Sentinel's master (redis_master.c). */
+typedef struct KnownMaster {
+    bool hears_majority, is_below_level, has_address; /* as in MasterView */
+    Buf host;                                         /* The last master had this address. */
+    uint16_t port;
+    uint64_t switched_ns; /* 0: it has announced no change. */
+    List askers;          /* They wait for an address (redis_wait_in). */
+} KnownMaster;
+
 typedef struct RedisWorker {
     Worker *home;
     RedisPort *port;
@@ -30,6 +39,7 @@ typedef struct RedisWorker {
     Buf message_head;    /* A delivery may come while reply is in use. */
     Port marker_port;    /* It has the markers of redis/channel.h. */
     List closed_calls;   /* See redis_publish_after_close. */
+    KnownMaster master;
 } RedisWorker;
 
 struct RedisPort {
@@ -37,8 +47,9 @@ struct RedisPort {
     RedisFacts facts;
     uint64_t start_ns;
     AtomicCount connections;
-    Port script_news;      /* It lives on the first worker. */
-    RedisWorker workers[]; /* by index */
+    AtomicCount master_sure_until_ns; /* as in MasterPort */
+    Port script_news;                 /* It lives on the first worker. */
+    RedisWorker workers[];            /* by index */
 };
 
 /* It is what a command waits for, other than a call. It is embedded in the command's state. */
@@ -254,7 +265,22 @@ bool redis_check_name(Slice name, RespOut out);
 /* This gives monitoring the names of the client and its library. */
 void redis_show_names(RedisConnection *connection);
 RedisHandler redis_run_client, redis_run_command, redis_run_config, redis_run_info, redis_run_role,
-    redis_run_sentinel;
+    redis_run_sentinel, redis_run_wait, redis_run_waitaof;
+
+/* ---- redis_master.c ---- */
+
+/* The worker has new settings. */
+void redis_master_on_settings(RedisWorker *worker);
+/* False: this server fails the checks of load balancers. */
+bool redis_has_majority(const RedisWorker *worker);
+/* The master that this client is told of. None: there is none now. */
+RedisAddress redis_master_for(const RedisConnection *connection);
+/* There is none now, and one may be known soon. */
+bool redis_master_is_awaited(const RedisWorker *worker);
+/* A client that connects again may still be on its way from the former master. */
+bool redis_master_has_just_changed(const RedisWorker *worker);
+/* The payload of +reset-master, in the turn's arena. */
+Slice redis_master_reset_event(const RedisConnection *connection);
 
 /* ---- redis_connection.c, for the port ---- */
 

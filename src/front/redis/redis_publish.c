@@ -49,6 +49,10 @@ static bool check(RedisConnection *connection, RedisArgs args, Slice *out_subjec
         resp_write_error(out, LIT(CHANNEL_TOO_LONG));
         return false;
     }
+    if (channel_is_event(args.at[1])) {
+        resp_write_error(out, LIT(CHANNEL_IS_EVENT));
+        return false;
+    }
     *out_subject = mapped_subject(redis_channels_of(connection), args.at[1]);
     if (args.at[2].len > client_payload_max(connection->client))
         resp_write_error(out, LIT(CHANNEL_TOO_LARGE));

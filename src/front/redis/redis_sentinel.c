@@ -1,48 +1,26 @@
-/* ROLE, and the questions by which the clients of Sentinel find a server. Any server of a cluster
- * serves any database, so each names itself as the master while it can. */
-#include "front/redis/redis_private.h"
+/* ROLE, and the questions by which the clients of Sentinel find the master. */
+#include "front/redis/redis_channels.h"
+#include "io/clock.h"
 
-enum { IP_BYTES = 46 };
+/* Clients ask as soon as their connection has closed, and would go back to the dead server or give
+ * up. So a question waits for the next master, and is told of none only after so long. */
+static constexpr uint64_t MASTER_WAIT_NS = (uint64_t)3 * NS_PER_S;
 
+/* Any server serves any database, so each has the role of a master while it has a majority. */
 void redis_run_role(RedisConnection *connection, RedisArgs args, RespOut out) {
-    resp_write_array(out, 3);
-    redis_write_text(out, "master");
+    if (redis_has_majority(connection->worker)) {
+        resp_write_array(out, 3);
+        redis_write_text(out, "master");
+        resp_write_integer(out, 0);
+        resp_write_array(out, 0);
+        return;
+    }
+    resp_write_array(out, 5);
+    redis_write_text(out, "slave");
+    redis_write_text(out, "?");
     resp_write_integer(out, 0);
-    resp_write_array(out, 0);
-}
-
-static bool can_serve(const RedisWorker *worker) {
-    const JetStream *js = worker->home->jetstream;
-
-    if (worker->settings.is_stopping || !js || js->is_stopping ||
-        js->membership != MEMBERSHIP_CONFIRMED || jetstream_is_yet_to_join(js))
-        return false;
-    return !jetstream_is_clustered(js) ||
-           atomic_count_get(&worker->home->all[0]->jetstream->meta_leader) != 0;
-}
-
-static RedisAddress own_address(const RedisConnection *connection) {
-    RedisAddress own = connection->worker->settings.own;
-    char ip[IP_BYTES];
-    uint16_t port;
-
-    if (own.host.len == 0 && conn_local(connection->conn, ip, &port) == OK)
-        own.host = arena_copy(connection->conn->home->turn, slice_of_text(ip));
-    return own;
-}
-
-/* False: it knows of no server that can serve, and out_master is this one. The client then asks
- * the next. */
-static bool choose_master(const RedisConnection *connection, RedisAddress *out_master) {
-    RedisWorker *worker = connection->worker;
-    const size_t peers = worker->settings.peers.len;
-
-    *out_master = own_address(connection);
-    if (can_serve(worker))
-        return true;
-    if (peers)
-        *out_master = worker->settings.peers.at[rand_below(&worker->home->rand, peers)];
-    return peers > 0;
+    redis_write_text(out, "connect");
+    resp_write_integer(out, -1);
 }
 
 static void write_count(RespOut out, const char *field, uint64_t number) {
@@ -63,17 +41,24 @@ static void begin_server(RespOut out, Slice name, RedisAddress address, const ch
     redis_write_text(out, flags);
 }
 
-static void write_master(const RedisConnection *connection, RespOut out) {
+static void write_master(RedisConnection *connection, RedisArgs args, RespOut out) {
     const RedisSettings *settings = &connection->worker->settings;
-    RedisAddress master;
-    const bool is_up = choose_master(connection, &master);
+    const RedisAddress master = redis_master_for(connection);
 
-    begin_server(out, settings->service, master, is_up ? "master" : "s_down,o_down,master", 4);
+    if (master.port)
+        begin_server(out, settings->service, master, "master", 4);
+    else
+        begin_server(out, settings->service, settings->in_cluster, "s_down,o_down,master", 4);
     redis_write_text(out, "role-reported");
     redis_write_text(out, "master");
     write_count(out, "num-slaves", 0);
     write_count(out, "num-other-sentinels", settings->peers.len);
     write_count(out, "quorum", (settings->peers.len + 1) / 2 + 1);
+}
+
+static void write_masters(RedisConnection *connection, RedisArgs args, RespOut out) {
+    resp_write_array(out, 1);
+    write_master(connection, args, out);
 }
 
 static void write_sentinels(const RedisSettings *settings, RespOut out) {
@@ -89,16 +74,25 @@ static void write_sentinels(const RedisSettings *settings, RespOut out) {
     buf_done(&name);
 }
 
-static void write_address(const RedisConnection *connection, bool is_known, RespOut out) {
-    RedisAddress master;
+static void write_address(RedisConnection *connection, RedisArgs args, RespOut out) {
+    const RedisAddress master = redis_master_for(connection);
 
-    if (!is_known || !choose_master(connection, &master)) {
+    if (!master.port) {
         resp_write_null_array(out);
         return;
     }
     resp_write_array(out, 2);
     resp_write_bulk(out, master.host);
     redis_write_digits(out, master.port);
+}
+
+static void answer(RedisConnection *connection, RedisHandler *write, RespOut out) {
+    RedisWorker *worker = connection->worker;
+
+    if (redis_master_is_awaited(worker))
+        redis_wait_in(connection, &worker->master.askers, MASTER_WAIT_NS, write, (RedisArgs){});
+    else
+        write(connection, (RedisArgs){}, out);
 }
 
 void redis_run_sentinel(RedisConnection *connection, RedisArgs args, RespOut out) {
@@ -118,18 +112,19 @@ void redis_run_sentinel(RedisConnection *connection, RedisArgs args, RespOut out
     }
     if (!redis_check_arity(connection, args, arity, arity, out))
         return;
-    if (asks_all) {
-        resp_write_array(out, 1);
-        write_master(connection, out);
-    } else if (asks_address) {
-        write_address(connection, slice_equal(args.at[2], settings->service), out);
-    } else if (!slice_equal(args.at[2], settings->service)) {
+    const bool is_known = asks_all || slice_equal(args.at[2], settings->service);
+    if (!is_known && asks_address)
+        resp_write_null_array(out);
+    else if (!is_known)
         resp_write_error(out, LIT("ERR No such master with that name"));
-    } else if (asks_master) {
-        write_master(connection, out);
-    } else if (asks_sentinels) {
+    else if (asks_sentinels)
         write_sentinels(settings, out);
-    } else {
+    else if (asks_replicas)
         resp_write_array(out, 0);
-    }
+    else
+        answer(connection,
+               asks_all      ? write_masters
+               : asks_master ? write_master
+                             : write_address,
+               out);
 }

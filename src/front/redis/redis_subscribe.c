@@ -120,29 +120,24 @@ static bool matches(RedisConnection *connection, Slice pattern, Slice name) {
     return false;
 }
 
-/* A consumer's delivery has the subject of its stream, so it is no message of the channel. */
-void redis_deliver(Port *port, Sub *sub, const Message *message) {
-    Client *client = client_of_port(port);
-    RedisConnection *connection = CONTAINER_OF(client_dialect(client), RedisConnection, dialect);
-    const bool is_pattern = kind_of(sub_sid(sub)) == CHANNEL_PATTERN;
-    const Slice subject = sub_subject(sub), wanted = slice_from_at(sub_sid(sub), 1);
-    Slice name = wanted;
+/* All of a message but its payload, for the subscription with that sid. */
+static void write_head(RespOut out, Slice sid, Slice name, size_t payload_len) {
+    const bool is_pattern = kind_of(sid) == CHANNEL_PATTERN;
 
-    if (!client_is_open(client) || !conn_is_open(connection->conn))
-        return;
-    if (is_pattern ? !slice_starts_with(message->subject, slice_first(subject, subject.len - 1)) ||
-                         !channel_of_subject(port->home, message->subject, &name) ||
-                         !matches(connection, wanted, name)
-                   : !slice_equal(message->subject, subject))
-        return;
-    const RespOut head = {&connection->worker->message_head, connection->is_resp3};
-    buf_clear(head.buf);
-    resp_write_push(head, is_pattern ? 4 : 3);
-    redis_write_text(head, is_pattern ? "pmessage" : "message");
+    resp_write_push(out, is_pattern ? 4 : 3);
+    redis_write_text(out, is_pattern ? "pmessage" : "message");
     if (is_pattern)
-        resp_write_bulk(head, wanted);
-    resp_write_bulk(head, name);
-    buf_printf(head.buf, "$%zu\r\n", message->payload.len);
+        resp_write_bulk(out, slice_from_at(sid, 1));
+    resp_write_bulk(out, name);
+    buf_printf(out.buf, "$%zu\r\n", payload_len);
+}
+
+static void send_message(RedisConnection *connection, const Sub *sub, Slice name,
+                         const Message *message) {
+    const RespOut head = {&connection->worker->message_head, connection->is_resp3};
+
+    buf_clear(head.buf);
+    write_head(head, sub_sid(sub), name, message->payload.len);
     /* A client gets nothing of a subscription before its confirmation. */
     if (connection->subscriptions->holds_messages ||
         (connection->subscriptions->unconfirmed.len &&
@@ -150,7 +145,51 @@ void redis_deliver(Port *port, Sub *sub, const Message *message) {
         hold_message(connection, buf_slice(head.buf), message->payload);
     else
         append_message(connection, buf_slice(head.buf), message);
-    client_count_out(client, message->payload.len);
+    client_count_out(connection->client, message->payload.len);
+}
+
+static bool may_deliver(const RedisConnection *connection) {
+    return client_is_open(connection->client) && conn_is_open(connection->conn);
+}
+
+/* A consumer's delivery has the subject of its stream, so it is no message of the channel. Nor are
+ * Sentinel's events taken from the bus, where any client of any linked server may publish. */
+void redis_deliver(Port *port, Sub *sub, const Message *message) {
+    RedisConnection *connection =
+        CONTAINER_OF(client_dialect(client_of_port(port)), RedisConnection, dialect);
+    const bool is_pattern = kind_of(sub_sid(sub)) == CHANNEL_PATTERN;
+    const Slice subject = sub_subject(sub), wanted = slice_from_at(sub_sid(sub), 1);
+    Slice name = wanted;
+
+    if (!may_deliver(connection))
+        return;
+    if (is_pattern ? !slice_starts_with(message->subject, slice_first(subject, subject.len - 1)) ||
+                         !channel_of_subject(port->home, message->subject, &name) ||
+                         !matches(connection, wanted, name)
+                   : !slice_equal(message->subject, subject))
+        return;
+    if (!channel_is_event(name))
+        send_message(connection, sub, name, message);
+}
+
+static bool covers(RedisConnection *connection, Slice sid, Slice name) {
+    const Slice wanted = slice_from_at(sid, 1);
+    return kind_of(sid) == CHANNEL_PATTERN ? matches(connection, wanted, name)
+                                           : slice_equal(wanted, name);
+}
+
+void redis_deliver_event(RedisConnection *connection, Slice channel, Slice payload) {
+    const Message message = {.payload = payload};
+    Slice sid;
+    void *marker;
+
+    for (size_t at = 0; total(connection) && may_deliver(connection) &&
+                        map_next(&connection->subscriptions->markers, &at, &sid, &marker);) {
+        const Sub *sub =
+            covers(connection, sid, channel) ? client_find_sub(connection->client, sid) : NULL;
+        if (sub)
+            send_message(connection, sub, channel, &message);
+    }
 }
 
 /* ---- subscribing ---- */
@@ -192,6 +231,13 @@ static bool add(RedisConnection *connection, Channels channels, ChannelKind kind
     return true;
 }
 
+/* Any login may hear Sentinel's events, as it may ask for the master. */
+static bool is_permitted(const RedisConnection *connection, ChannelKind kind, Slice name,
+                         Slice subject) {
+    return (kind == CHANNEL_NAME && channel_is_event(name)) ||
+           client_may_subscribe(connection->client, subject);
+}
+
 static bool may_subscribe(const RedisConnection *connection, Channels channels, ChannelKind kind,
                           RedisArgs args, RespOut out) {
     if (args.len > SUBSCRIPTIONS_MAX + 1) {
@@ -204,7 +250,7 @@ static bool may_subscribe(const RedisConnection *connection, Channels channels, 
             return false;
         }
         const Slice subject = channels_subject(channels, kind, args.at[i]);
-        if (!client_may_subscribe(connection->client, subject)) {
+        if (!is_permitted(connection, kind, args.at[i], subject)) {
             CLIENT_LOG(connection->client, LOG_ERROR, "Subscription Violation - Subject \"%.*s\"",
                        SLICE_ARG(subject));
             resp_write_error(out, LIT(CHANNEL_NOT_ALLOWED));
@@ -219,9 +265,28 @@ static void on_synced(RedisConnection *connection, RedisArgs args, RespOut out) 
     drop_held(connection->subscriptions);
 }
 
+/* A client whose subscription was at the former master has missed the change. Some clients close
+ * their connections at each +switch-master, and subscribe again, so that cannot be repeated. */
+static void write_late_news(RedisConnection *connection, ChannelKind kind, Slice name,
+                            RespOut out) {
+    const Slice channel = LIT("+reset-master");
+
+    if (!redis_master_has_just_changed(connection->worker))
+        return;
+    const Slice sid = sid_of(connection, kind, name);
+    if (!covers(connection, sid, channel))
+        return;
+    const Slice payload = redis_master_reset_event(connection);
+    write_head(out, sid, channel, payload.len);
+    buf_append(out.buf, payload);
+    buf_append_lit(out.buf, "\r\n");
+}
+
 static void subscribe(RedisConnection *connection, ChannelKind kind, RedisArgs args, RespOut out) {
     const Channels channels = redis_channels_of(connection);
     const size_t before = total(connection);
+    bool has_only_events = kind == CHANNEL_NAME;
+    size_t end = 1;
 
     if (!may_subscribe(connection, channels, kind, args, out))
         return;
@@ -230,9 +295,13 @@ static void subscribe(RedisConnection *connection, ChannelKind kind, RedisArgs a
     connection->subscriptions->account = channels.account;
     connection->subscriptions->command++;
     redis_set_text(&connection->subscriptions->bucket, channels.bucket);
-    for (size_t i = 1; i < args.len && add(connection, channels, kind, args.at[i], out); i++)
-        confirm(connection, &args.at[i], out);
-    if (total(connection) == before)
+    for (; end < args.len && add(connection, channels, kind, args.at[end], out); end++) {
+        confirm(connection, &args.at[end], out);
+        has_only_events &= channel_is_event(args.at[end]);
+    }
+    for (size_t i = 1; i < end; i++)
+        write_late_news(connection, kind, args.at[i], out);
+    if (total(connection) == before || has_only_events) /* No other server has to know. */
         return;
     hold(connection->subscriptions, buf_slice(out.buf));
     buf_clear(out.buf);
@@ -340,7 +409,7 @@ static bool keep(RedisConnection *connection, Channels channels, Slice sid) {
     const Slice subject = channels_subject(channels, kind_of(sid), slice_from_at(sid, 1));
 
     worker_spend(channels.home, UNITS_PER_SUBSCRIPTION);
-    if (!client_may_subscribe(client, subject))
+    if (!is_permitted(connection, kind_of(sid), slice_from_at(sid, 1), subject))
         return false;
     if (client_find_sub(client, sid))
         return true;

@@ -117,6 +117,7 @@ static RedisSize read_size(Slice json, Arena *turn) {
         .evicts = slice_equal(json_member(answer.config, LIT("discard")), LIT("\"old\"")) &&
                   (bytes_max || number_of(answer.config, LIT("max_msgs")) ||
                    json_member(json_member(answer.config, LIT("metadata")), LIT(EVICT_KEY)).len),
+        .is_in_memory = slice_equal(json_member(answer.config, LIT("storage")), LIT("\"memory\"")),
         .keys = number_of(state, LIT("num_subjects")),
         .bytes = number_of(state, LIT("bytes")),
         .bytes_max = bytes_max};

@@ -7,7 +7,7 @@
 
 typedef struct RedisSize {
     bool is_known; /* False: the login may not read it, or its leader has not answered in time. */
-    bool evicts;
+    bool evicts, is_in_memory;
     uint64_t keys; /* The markers of deleted keys count too. */
     uint64_t bytes;
     uint64_t bytes_max; /* 0 means that there is no limit. */

@@ -1,4 +1,5 @@
-/* Lets a command wait until the servers have heard of each other's subscriptions. */
+/* Lets a command wait until the servers have heard of each other's subscriptions, or for other
+ * news. */
 #include "base/slice_list.h"
 #include "bus/generation.h"
 #include "front/redis/redis_channels.h"
@@ -12,6 +13,7 @@ typedef struct Sync {
     RedisTask task;
     RedisConnection *connection;
     GenerationSync generations;
+    Link link; /* of redis_wait_in */
     Timer timer;
     RedisHandler *then;
     Arena *arena;
@@ -22,6 +24,7 @@ static void sync_free(RedisTask *task) {
     Sync *sync = CONTAINER_OF(task, Sync, task);
 
     list_remove(&sync->generations.link);
+    list_remove(&sync->link);
     timer_cancel(sync->connection->conn->home, &sync->timer);
     arena_free(sync->arena);
     mem_free(sync);
@@ -36,15 +39,12 @@ static void on_timer(Timer *timer) {
     redis_task_end(connection, redis_out(connection));
 }
 
-void redis_sync(RedisConnection *connection, RedisHandler *then, RedisArgs args, RespOut out) {
+static Sync *begin(RedisConnection *connection, uint64_t wait_ns, RedisHandler *then,
+                   RedisArgs args) {
     Worker *home = connection->conn->home;
-
-    if (!home->cluster) {
-        then(connection, args, out);
-        return;
-    }
     Sync *sync = mem_alloc(sizeof *sync);
     Arena *arena = arena_new_small();
+
     *sync = (Sync){.task.cancel = sync_free,
                    .connection = connection,
                    .generations.wake = &sync->timer,
@@ -52,8 +52,29 @@ void redis_sync(RedisConnection *connection, RedisHandler *then, RedisArgs args,
                    .arena = arena,
                    .args = {slice_list_copy(arena, args.at, args.len), args.len}};
     link_init(&sync->generations.link);
+    link_init(&sync->link);
     timer_init(&sync->timer, on_timer);
-    timer_set(home, &sync->timer, home->now_ns + SYNC_WAIT_NS);
-    generation_sync(home->bus, GENERATION_FIRST, &sync->generations);
+    timer_set(home, &sync->timer, home->now_ns + wait_ns);
     redis_task_begin(connection, &sync->task);
+    return sync;
+}
+
+void redis_sync(RedisConnection *connection, RedisHandler *then, RedisArgs args, RespOut out) {
+    const Worker *home = connection->conn->home;
+
+    if (home->cluster)
+        generation_sync(home->bus, GENERATION_FIRST,
+                        &begin(connection, SYNC_WAIT_NS, then, args)->generations);
+    else
+        then(connection, args, out);
+}
+
+void redis_wait_in(RedisConnection *connection, List *list, uint64_t wait_ns, RedisHandler *then,
+                   RedisArgs args) {
+    list_push_back(list, &begin(connection, wait_ns, then, args)->link);
+}
+
+void redis_wake_all(Worker *home, List *list) {
+    for (Link *link; (link = list_pop_front(list));)
+        timer_set(home, &CONTAINER_OF(link, Sync, link)->timer, home->now_ns);
 }

@@ -48,15 +48,35 @@ const RedisCommand *redis_command_find(Slice name) {
     return NULL;
 }
 
-static void write_unknown(RespOut out, RedisArgs args) {
-    Buf quoted = {0};
+static void append_upper(Buf *out, Slice text) {
+    for (size_t i = 0; i < text.len; i++)
+        buf_append_char(out, (char)toupper((unsigned char)text.ptr[i]));
+}
+
+void redis_write_unsupported(RespOut out, Slice words, Slice command) {
+    Buf name = {0};
+
+    append_upper(&name, command);
+    resp_write_errorf(out, "%.*s%s(%s is not supported)", SLICE_ARG(words),
+                      words.ptr[words.len - 1] == ' ' ? "" : " ", buf_text(&name));
+    buf_done(&name);
+}
+
+/* refused: the command, if Redis has it. */
+static void write_unknown(RespOut out, RedisArgs args, const RedisCommand *refused) {
+    Buf quoted = {0}, words = {0};
 
     for (size_t i = 1; i < args.len && quoted.len < QUOTED_BYTES_MAX; i++)
         buf_printf(&quoted, "'%.*s' ",
                    SLICE_ARG(slice_first(args.at[i], QUOTED_BYTES_MAX - quoted.len)));
-    resp_write_errorf(out, "ERR unknown command '%.*s', with args beginning with: %s",
-                      SLICE_ARG(slice_first(args.at[0], QUOTED_BYTES_MAX)), buf_text(&quoted));
+    buf_printf(&words, "ERR unknown command '%.*s', with args beginning with: %s",
+               SLICE_ARG(slice_first(args.at[0], QUOTED_BYTES_MAX)), buf_text(&quoted));
+    if (refused)
+        redis_write_unsupported(out, buf_slice(&words), refused->name);
+    else
+        resp_write_errorf(out, "%s", buf_text(&words));
     buf_done(&quoted);
+    buf_done(&words);
 }
 
 void redis_write_arity_error(RespOut out, Slice name) {
@@ -64,23 +84,27 @@ void redis_write_arity_error(RespOut out, Slice name) {
 }
 
 void redis_write_refusal(RespOut out, Slice command, Slice subcommand) {
-    Buf name = {0};
+    const Slice shown = slice_first(subcommand, QUOTED_BYTES_MAX);
+    Buf name = {0}, words = {0};
 
-    buf_printf(&name, "%.*s%s%.*s", SLICE_ARG(command), subcommand.len ? " " : "",
-               SLICE_ARG(slice_first(subcommand, QUOTED_BYTES_MAX)));
-    for (size_t i = 0; i < name.len; i++)
-        name.ptr[i] = (char)toupper((unsigned char)name.ptr[i]);
-    resp_write_errorf(out, "ERR %s is not supported", buf_text(&name));
+    if (!subcommand.len) {
+        write_unknown(out, (RedisArgs){&command, 1}, redis_command_find(command));
+        return;
+    }
+    append_upper(&name, command);
+    buf_printf(&words, "ERR unknown subcommand '%.*s'. Try %s HELP.", SLICE_ARG(shown),
+               buf_text(&name));
+    buf_printf(&name, " %.*s", SLICE_ARG(shown));
+    redis_write_unsupported(out, buf_slice(&words), buf_slice(&name));
     buf_done(&name);
+    buf_done(&words);
 }
 
 const RedisCommand *redis_command_check(RedisArgs args, RespOut out) {
     const RedisCommand *command = redis_command_find(args.at[0]);
 
-    if (!command)
-        write_unknown(out, args);
-    else if (command->kind == REDIS_KIND_REFUSED)
-        redis_write_refusal(out, command->name, (Slice){0});
+    if (!command || command->kind == REDIS_KIND_REFUSED)
+        write_unknown(out, args, command);
     else if (command->arity > 0 ? args.len != (size_t)command->arity
                                 : args.len < (size_t)-command->arity)
         redis_write_arity_error(out, command->name);

@@ -69,7 +69,10 @@ RedisKeyRange redis_command_keys(const RedisCommand *command, RedisArgs args);
 
 /* name is that of a command, or "command|subcommand". */
 void redis_write_arity_error(RespOut out, Slice name);
-/* This writes "ERR <COMMAND> is not supported". subcommand may be empty. */
+/* Writes the error words, and then "(<COMMAND> is not supported)". Clients that probe for a command
+ * know only the words that Redis has for one that it lacks. */
+void redis_write_unsupported(RespOut out, Slice words, Slice command);
+/* Refuses a command in that way, or its subcommand if that is not empty. */
 void redis_write_refusal(RespOut out, Slice command, Slice subcommand);
 
 /* This runs a command of REDIS_KIND_PLAIN that redis_command_check has passed. */

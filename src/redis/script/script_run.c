@@ -34,10 +34,8 @@ static bool ask(Run *run, ScriptFrameType type) {
 
 /* ---- what a script asks for ---- */
 
-static const char *find_objection(const Run *run, RedisArgs args) {
-    const RedisCommand *command = redis_command_find(args.at[0]);
-
-    if (!command)
+static const char *find_objection(const Run *run, const RedisCommand *command, RedisArgs args) {
+    if (!command || command->kind == REDIS_KIND_REFUSED)
         return "ERR Unknown command called from script";
     if (command->arity > 0 ? args.len != (size_t)command->arity
                            : args.len < (size_t)-command->arity)
@@ -60,8 +58,11 @@ static bool serve_call(Run *run) {
     arena_reset(unit->arena);
     if (!script_call_parse(run->frame.body, unit->arena, &unit->out.is_resp3, &args))
         return false;
-    const char *objection = find_objection(run, args);
-    if (objection)
+    const RedisCommand *command = redis_command_find(args.at[0]);
+    const char *objection = find_objection(run, command, args);
+    if (command && command->kind == REDIS_KIND_REFUSED)
+        redis_write_unsupported(out, slice_of_text(objection), command->name);
+    else if (objection)
         resp_write_error(out, slice_of_text(objection));
     else
         unit_run_command(unit, args);
