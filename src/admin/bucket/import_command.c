@@ -39,8 +39,8 @@ static const char *const NOTE_TEXTS[NOTES] = {
     "Skipped, as they are leases, which only their holders can take",
     "Keys that expire earlier than their lines say, by the bucket's TTL",
     "Keys that expire later than their lines say, by the marker TTL of a bucket with history",
-    "Keys that NATS clients refuse and Redis clients do not find, as they have other characters "
-    "than letters, digits and -/_=.",
+    ("Keys that NATS clients refuse and Redis clients do not find, as they have other characters "
+     "than letters, digits and -/_=."),
 };
 
 typedef struct Tally {
