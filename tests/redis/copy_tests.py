@@ -12,7 +12,7 @@ from lib.cluster.commands import leafnodes
 from lib.cluster.failover import until_copied
 from lib.cluster.replicas import lead_from
 from lib.cluster.rig import ask
-from lib.resp.buckets import push
+from lib.resp.buckets import push, restore_with
 from lib.resp.deployments import ACCOUNTS, PASSWORD, USER
 from lib.resp.production import CACHE, production
 from lib.resp.samples import TYPES, contents, fill, go_on
@@ -314,3 +314,18 @@ def the_bucket_commands_carry_small_collections_and_name_the_large_ones(context)
         assert "a large collection, whose elements are not shown" in history("large.set")
         (revision,) = json.loads(history("large.set", "--json"))["history"]
         assert revision["large_collection"] == "set" and "value" not in revision
+
+
+@test(servers=(1,))
+def an_export_leaves_out_a_typed_value_that_its_import_would_refuse(context):
+    with context.start() as servers, servers.client() as client:
+        client.ok("SET", "plain", "v")
+        bad = ("$KV.redis0.bad", {"HW-Type": "hash"}, b'{"tea":3}')
+        restore_with(servers, [bad, ("$KV.redis0.text", {"HW-Type": "string"}, b"v")])
+        done = bucket(servers[0], "export", "redis0", login=LOGIN, code=1)
+        assert set(keys_of(done.stdout)) == {"plain", "text"}
+        assert "Left out bad: its value is not what" in done.stderr, done
+        create(servers, "redis1")
+        bucket(servers[0], "import", "redis1", stdin=done.stdout.encode(), login=LOGIN, code=1)
+        with servers.client(db=1) as copy:
+            assert copy.call("MGET", "plain", "text") == [b"v", b"v"]
