@@ -46,7 +46,9 @@ function licences(inputs) {
     const files = readdirSync(folder).filter((file) => /^(licen[cs]e|notice)/i.test(file));
     if (files.length === 0) throw new Error(`${name} has no licence file`);
     const text = files.map((file) => readFileSync(`${folder}/${file}`, "utf8").trim()).join("\n\n");
-    packagesByText.set(text, [...(packagesByText.get(text) ?? []), `${name} ${version}`]);
+    // Copies of the Apache licence differ only behind its terms.
+    for (const part of text.split(/(?<=END OF TERMS AND CONDITIONS)\s+/))
+      packagesByText.set(part, [...(packagesByText.get(part) ?? []), `${name} ${version}`]);
   }
   const notices = [...packagesByText].map(
     ([text, names]) => `==== ${names.join(", ")} ====\n\n${text.replace(/^ +/gm, "")}\n`,

@@ -5,6 +5,30 @@ import { connect } from "@nats-io/transport-node";
 import { freePort, HANG_MS } from "./server.js";
 
 export default {
+  async "a stored key changes an element only if it may write the bucket"({ serve, browse }) {
+    const conf = `console: on, authorization { timeout: 600 }
+accounts { A { jetstream: on, users: [{ user: app, password: x }] }, $SYS { users: [{ user: admin, password: secret }] } }`;
+    const server = await serve({ conf, login: { user: "app", pass: "x" } });
+    const cache = await server.kvm.create("cache");
+    const request = ["$JS.API.HW.REDIS.WRITE.KV_cache", "RPUSH jobs a b\r\n", { timeout: HANG_MS }];
+    await server.nc.request(...request);
+    const env = { NATS_URL: `nats://admin:secret@127.0.0.1:${server.port}` };
+    for (const [name, grant, outcome] of [
+      ["viewer", "--kv=cache:r", "key viewer lacks --kv cache:rw"],
+      ["shop", "--redis=cache", "Deleted the element."],
+    ]) {
+      const words = ["key", "create", name, grant, "--json"];
+      const key = JSON.parse(execFileSync(server.binary, words, { env }));
+      const user = await browse(server.url);
+      await user.visit("buckets", { name: "cache", item: "jobs" });
+      await user.signIn(key.access_key, key.secret_key);
+      await user.press("Delete element 0");
+      await user.press("Delete");
+      await user.sees(outcome);
+    }
+    assert.equal((await cache.get("jobs")).string(), '["b"]');
+  },
+
   async "a stored key signs in, and sees only its bucket"({ start }) {
     const conf = `console: on, authorization { timeout: 600 }
 accounts { A { jetstream: on, users: [{ user: app, password: x }] }, $SYS { users: [{ user: admin, password: secret }] } }`;

@@ -4,6 +4,8 @@
  *   packed, of each key:  key (len, bytes) | creation of the bucket | 1 if it exists | revision
  *
  * For an absent key the revision is the bucket's last sequence, as its marker may go. */
+#include "redis/watch.h"
+
 #include "redis/database_private.h"
 #include "stream/index/packed.h"
 #include "stream/write/stream_purge.h"
@@ -25,6 +27,17 @@ static bool look_at(Unit *unit, Slice name, Watched *out_watched) {
     return true;
 }
 
+static void write_watched(Buf *out, Slice key, Watched seen) {
+    packed_write_slice(out, key);
+    packed_write_i64(out, seen.created_ns);
+    packed_write_u64(out, seen.exists);
+    packed_write_u64(out, seen.revision);
+}
+
+void watch_write_existing(Buf *out, Slice key, uint64_t revision) {
+    write_watched(out, key, (Watched){.exists = true, .revision = revision});
+}
+
 void command_watch(Unit *unit, RedisArgs args) {
     Watched seen;
 
@@ -35,10 +48,7 @@ void command_watch(Unit *unit, RedisArgs args) {
         }
         if (!seen.exists && unit_stream(unit))
             seen.revision = unit_stream(unit)->state.last_seq;
-        packed_write_slice(&unit->watched, args.at[i]);
-        packed_write_i64(&unit->watched, seen.created_ns);
-        packed_write_u64(&unit->watched, seen.exists);
-        packed_write_u64(&unit->watched, seen.revision);
+        write_watched(&unit->watched, args.at[i], seen);
     }
     resp_write_ok(unit->out);
 }

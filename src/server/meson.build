@@ -65,6 +65,7 @@ server_sources = files(
   'resolver/claims_service.c',
   'system/accountz.c',
   'system/accountz_exports.c',
+  'system/redisz.c',
   'system/events.c',
   'system/heartbeat.c',
   'system/loginz.c',

@@ -11,6 +11,7 @@
 #include "server/server_private.h"
 #include "server/server_redis.h"
 #include "server/system/accountz.h"
+#include "server/system/redisz.h"
 
 /* "", or with a slash in front and none behind. */
 static Slice base_path_of(Server *server) {
@@ -105,6 +106,7 @@ Status server_open_monitoring(Server *server) {
     monitor_add_pages(server->pages, &server->monitor);
     connz_add_page(server->pages, &server->monitor);
     accountz_add_page(server->pages, &server->varz);
+    redisz_add_page(server->pages, &server->varz);
     accstatz_add_page(server->pages, &server->monitor);
     varz_add_page(server->pages, &server->varz);
     server->metrics = (MetricsFacts){&server->monitor, varz_metrics(&server->varz)};

@@ -132,8 +132,8 @@ async function request(subject: string, payload: Payload, list: Header[]): Promi
   return reply;
 }
 
-/** For JSON whose numbers must stay exact. */
-export async function apiText(call: string, body = ""): Promise<string> {
+/** For JSON whose numbers must stay exact, and for a body that is no JSON. */
+export async function apiText(call: string, body: Payload = ""): Promise<string> {
   return (await request(`$JS.API.${call}`, body, [])).string();
 }
 

@@ -7,6 +7,11 @@ import { getStream } from "./streams";
 /** The subjects of the pages of large collections begin with this. */
 const PAGES = "$HW.C";
 
+/** The server's code for a key whose elements it cannot give. */
+export const NO_ELEMENTS = 19140;
+
+export type Kind = "list" | "set" | "hash" | "zset" | "stream";
+
 export interface Element {
   /** Of a stream's entry. */
   id?: string;
@@ -16,7 +21,7 @@ export interface Element {
 }
 
 export interface ElementPage {
-  kind: string;
+  kind: Kind;
   length: number;
   elements: Element[];
   next?: string;
@@ -26,7 +31,14 @@ const headerOf = (message: Message | undefined, name: string) =>
   message?.headers.find(([other]) => other === name)?.[1];
 
 /** The result is undefined for a plain value. */
-export const typeOf = (message?: Message) => headerOf(message, "HW-Type");
+export function typeOf(message?: Message): string | undefined {
+  const type = headerOf(message, "HW-Type");
+  return type === "string" ? undefined : type;
+}
+
+/** The revision that WATCH compares. A write that only prevents an eviction keeps it. */
+export const revisionOf = (message: Message): string =>
+  headerOf(message, "HW-Revision") ?? String(message.seq);
 
 /** The value of a large collection only says where its pages are. */
 export const isTree = (message?: Message): boolean => !!headerOf(message, "HW-Tree");

@@ -100,6 +100,7 @@ export interface Pages {
     }[];
   };
   "console/access": { socket?: string; refusal?: string; needs_login?: boolean };
+  redisz: { is_database?: boolean };
 }
 
 /** The server answered, but not with the page. */

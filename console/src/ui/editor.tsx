@@ -28,10 +28,12 @@ export function Editor({
   label,
   draft,
   onChange,
+  rows = 9,
 }: {
   label: string;
   draft: Draft;
   onChange: (draft: Draft) => void;
+  rows?: number;
 }) {
   const [error, setError] = useState<unknown>();
   const pieces = jsonPieces(draft.text);
@@ -51,7 +53,7 @@ export function Editor({
     <div class="stack tight">
       <Field label={label}>
         <textarea
-          rows={9}
+          rows={rows}
           value={draft.text}
           onInput={(event) => onChange({ ...draft, text: event.currentTarget.value })}
         />

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "catalog/catalog_private.h"
 #include "journal/raft/replica.h"
+#include "proto/grants/key_grants.h"
 
 /* The rest of a lease outlasts the election of a meta leader. */
 #define RENEW_AFTER_NS  ((uint64_t)1 * NS_PER_S)
@@ -114,6 +115,17 @@ void key_cache_free(KeyCache *cache) {
 
 const StoredKey *key_cache_find(const KeyCache *cache, Slice id) {
     return map_get(&cache->table.by_id, id);
+}
+
+bool key_cache_has_database(const KeyCache *cache, Slice bucket) {
+    const StoredKey *key;
+    KeyGrant grant;
+
+    for (size_t at = 0; (key = key_table_next(&cache->table, &at));)
+        for (Slice rest = key->grants; key_grants_cut(&rest, &grant);)
+            if (grant.kind == KEY_GRANT_REDIS && slice_equal(grant.name, bucket))
+                return true;
+    return false;
 }
 
 /* id has STORED_KEY_ID_LEN bytes. */

@@ -31,6 +31,8 @@ void key_cache_free(KeyCache *cache);
 KeyState key_cache_check(KeyCache *cache, Slice id, uint64_t since_ns);
 /* Without regard to the lease. Borrowed for the turn; NULL: none. */
 const StoredKey *key_cache_find(const KeyCache *cache, Slice id);
+/* Whether any key has that bucket as a Redis database, without regard to the lease. O(keys). */
+bool key_cache_has_database(const KeyCache *cache, Slice bucket);
 /* Ends wait in a later turn, when the copy has all changes that were committed before this call; or
  * after four seconds with WAIT_TIMED_OUT. */
 void key_cache_confirm(KeyCache *cache, Wait *wait);

@@ -11,7 +11,7 @@ import type { Kind } from "../kind";
 import { DESCRIPTION, MAX_AGE, STORAGE } from "../stream-settings";
 import { Keys } from "./keys";
 import { Watch } from "./watch";
-import { PutKey } from "./write";
+import { NewKey } from "./write";
 
 const COUNT_POLL_MS = 15_000;
 
@@ -61,7 +61,7 @@ export const buckets: Kind = {
       bucket.isWritable && (
         <button
           class="primary"
-          onClick={() => show(<PutKey bucket={bucket} name={at.folder ?? ""} />)}
+          onClick={() => show(<NewKey bucket={bucket} folder={at.folder ?? ""} />)}
         >
           New key
         </button>

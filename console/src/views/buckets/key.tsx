@@ -93,7 +93,7 @@ function Revision({ bucket, name, shown, history }: RevisionProps) {
       ) : removalOf(shown) ? (
         <p class="notice">The key is {removalOf(shown)}.</p>
       ) : typeOf(shown) && shown === history[0] && bucket.isWritable ? (
-        <Elements bucket={bucket} name={name} seq={shown.seq} />
+        <Elements bucket={bucket} name={name} current={shown} />
       ) : isTree(shown) ? (
         <p class="notice">
           A large collection shows its elements only at its current revision, and not in a mirror or
@@ -128,7 +128,7 @@ export function Key({ bucket, name, asOf }: { bucket: Bucket; name: string; asOf
       );
     return (
       <>
-        {!isTree(current) && (
+        {!typeOf(current) && (
           <button
             onClick={() =>
               show(<PutKey {...target} last={history.find((row) => !removalOf(row))} />)

@@ -1,13 +1,16 @@
 // Put, delete and roll back. Each is a compare-and-swap on the revision that the user saw.
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
+import { textOf } from "../../lib/bytes";
 import { useLoad } from "../../lib/load";
+import { bucketKeyOf, redisKeyOf } from "../../lib/redis-key";
 import { go, hrefWith } from "../../lib/route";
 import { parseTime } from "../../lib/units";
 import { type Bucket, removalOf, swap } from "../../server/bucket";
 import { typeOf } from "../../server/elements";
 import { isLease, remainingTtl, writtenTtl } from "../../server/expiry";
 import type { Message } from "../../server/messages";
+import { isRedisDatabase } from "../../server/redis";
 import { AmountField, isNever } from "../../ui/amount";
 import { Dialog } from "../../ui/dialog";
 import { Diff } from "../../ui/diff";
@@ -57,6 +60,8 @@ interface SwapProps extends Target {
   title: string;
   action: string;
   hasDraft?: boolean;
+  /** For a new key whose name in the bucket may differ from `name`. */
+  nameToSave?: () => Promise<string>;
   /** Absent for a delete. */
   value?: () => Uint8Array;
   /** The value comes from this revision. */
@@ -105,6 +110,7 @@ function SwapDialog({
   title,
   action,
   hasDraft,
+  nameToSave,
   value,
   source,
   type,
@@ -116,9 +122,10 @@ function SwapDialog({
 
   async function submit() {
     const yours = value?.() ?? null;
+    const key = (await nameToSave?.()) ?? name;
     const result = await swap(
       bucket,
-      name,
+      key,
       yours,
       (race ? race.theirs : current)?.seq ?? 0,
       yours ? await ttl.header() : "",
@@ -129,8 +136,8 @@ function SwapDialog({
       return null;
     }
     onWritten?.();
-    const folder = name.slice(0, name.lastIndexOf(".") + 1);
-    go(hrefWith(current ? { at: "" } : { at: "", tab: "", filter: "", item: name, folder }));
+    const folder = key.slice(0, key.lastIndexOf(".") + 1);
+    go(hrefWith(current ? { at: "" } : { at: "", tab: "", filter: "", item: key, folder }));
     return yours ? `Stored as revision ${result.revision}.` : `Deleted ${name}.`;
   }
 
@@ -163,28 +170,53 @@ function SwapDialog({
 }
 
 /** `last` is the newest revision with a value. */
-export function PutKey({ last, ...target }: Target & { last?: Message }) {
-  const [name, setName] = useState(target.name);
-  const [draft, setDraft] = useState(() => draftOf(target.current?.data));
-  const hint = /[^-/=.\w]/.test(name)
-    ? "Most clients can only read keys of letters, digits and - / _ = ."
-    : "Dots make folders.";
+export function PutKey({ last, ...target }: Target & { current: Message; last?: Message }) {
+  const [draft, setDraft] = useState(() => draftOf(target.current.data));
   return (
     <SwapDialog
       {...target}
-      name={name}
-      title={target.current ? `Edit ${name}` : "New key"}
+      title={`Edit ${target.name}`}
       action="Save"
       hasDraft
       source={last}
       type={typeOf(target.current)}
       value={() => bytesOf(draft)}
     >
-      {!target.current && (
-        <Field label="Key" hint={hint}>
-          <input value={name} required onInput={(event) => setName(event.currentTarget.value)} />
-        </Field>
-      )}
+      <Editor label="Value" draft={draft} onChange={setDraft} />
+    </SwapDialog>
+  );
+}
+
+function hintFor(name: string, isRedis: boolean): string {
+  if (isRedis) return "The bucket is a Redis database, so this is the Redis key, such as user:7.";
+  return /[^-/=.\w]/.test(name)
+    ? "Most clients can only read keys of letters, digits and - / _ = ."
+    : "Dots make folders.";
+}
+
+/** In a Redis database, the name that is typed is the Redis key. */
+export function NewKey({ bucket, folder }: { bucket: Bucket; folder: string }) {
+  const isRedis = useLoad(() => isRedisDatabase(bucket), []).data;
+  const [typed, setTyped] = useState<string>();
+  const [draft, setDraft] = useState(() => draftOf());
+  const name = typed ?? (isRedis ? (textOf(redisKeyOf(folder)) ?? "") : folder);
+
+  // Saving waits for the answer, since a guess would write another key.
+  const nameToSave = async () =>
+    (isRedis ?? (await isRedisDatabase(bucket))) ? bucketKeyOf(name) : name;
+  return (
+    <SwapDialog
+      bucket={bucket}
+      name={name}
+      nameToSave={nameToSave}
+      title="New key"
+      action="Save"
+      hasDraft
+      value={() => bytesOf(draft)}
+    >
+      <Field label="Key" hint={isRedis !== undefined && hintFor(name, isRedis)}>
+        <input value={name} required onInput={(event) => setTyped(event.currentTarget.value)} />
+      </Field>
       <Editor label="Value" draft={draft} onChange={setDraft} />
     </SwapDialog>
   );
