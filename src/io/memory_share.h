@@ -14,6 +14,7 @@ typedef enum ShareKind {
     SHARE_OPEN_PENDING, /* pending acks that are not packed */
     SHARE_REDIS_OPEN,   /* the MULTIs, WATCHes and unfinished requests of Redis clients */
     SHARE_ANSWERS,      /* large answers of leaders, on their way to their callers */
+    SHARE_REDIS_UNITS,  /* claimed by running Redis commands, for their replies and writes */
     /* These two are not taken yet, and count as needed (store_memory.h). */
     PROMISED_TO_CONSUMERS,
     PROMISED_TO_PENDING,

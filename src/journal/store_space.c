@@ -186,6 +186,19 @@ bool store_space_admits(const StoreSpace *space, const Record *draft, bool is_sm
     return !store_space_is_full(space) && room_for_publishes(log) >= budget.reserve;
 }
 
+/* While the cleaner is at work, such writes have waited for it already. */
+bool journal_has_room_when_full(const Journal *journal, bool is_freeing) {
+    const StoreSpace *space = journal->store->space;
+    const Log *log = journal->store->log;
+
+    if (!log_is_tight(log))
+        return true;
+    const SpaceBudget budget = store_space_budget(space);
+    return log_room(log) >= (atomic_count_get(&space->is_reclaiming) ? budget.reserve
+                             : is_freeing ? budget.reserve + budget.forecast
+                                          : budget.follow);
+}
+
 uint64_t store_space_for_moves(const StoreSpace *space) {
     const SpaceBudget budget = store_space_budget(space);
     const uint64_t room = log_room(space->store->log);

@@ -31,6 +31,9 @@
 bool journal_delays_messages(const Journal *journal, const JournalGroup *group,
                              uint64_t in_flight_bytes);
 enum { SPACE_POLL_MS = 5 };
+/* Any worker. Whether a full store has room for a few writes that lead to removals. They stop a
+ * step below publishes. With is_freeing they stop a step later, and still leave the forecast. */
+bool journal_has_room_when_full(const Journal *journal, bool is_freeing);
 /* What a merge of index files may take of the checkpoint that is being made. Any worker. */
 IndexRoom journal_index_room(const Journal *journal);
 

@@ -68,36 +68,38 @@ bool blocking_parse(RedisArgs args, Blocking *out_blocking) {
 
 /* ---- the order of arrival ---- */
 
-static bool is_awaited(Unit *unit, Slice key, CollectionType type, uint64_t count) {
-    return waiters_await(unit->database->waiters, unit_subject_of(unit, key), type, count);
-}
-
-/* If one of its keys has an element to spare, the command runs, and takes from its first. */
-bool unit_comes_behind_waiters(Unit *unit, RedisArgs args) {
-    const bool is_woken = unit->request.waiter && !unit->done.units;
-    Blocking blocking;
-    bool has_waiters = false, is_behind = false;
+/* The command would take from the first of its keys that exists. */
+static bool must_give_way(Unit *unit, RedisArgs keys, CollectionType type) {
+    size_t first = 0;
     Value value;
 
-    if (!unit->round || !unit->database->waiters || is_woken || !blocking_parse(args, &blocking) ||
+    while (first < keys.len && !unit_get(unit, keys.at[first], &value))
+        first++;
+    if (first == keys.len || !slice_equal(value.type, COLLECTION_TYPE_NAMES[type]))
+        return false;
+    const Slice key = keys.at[first];
+    const uint64_t len = collection_len(collection_open(unit, key, type));
+    collections_close(unit);
+    if (unit_has_failed(unit) || !waiters_are_before(unit, key, type))
+        return false;
+    if (waiters_hold(unit, keys, type, key, len))
+        unit->state = UNIT_HELD;
+    return true;
+}
+
+bool unit_comes_behind_waiters(Unit *unit, RedisArgs args) {
+    Blocking blocking;
+
+    if (!unit->round || !unit->database->waiters || !blocking_parse(args, &blocking) ||
         blocking.type == COLLECTION_STREAM || blocking.key_count > BLOCKING_KEYS_MAX)
         return false;
-    const Slice *keys = args.at + blocking.first_key;
-    for (size_t i = 0; i < blocking.key_count && !has_waiters; i++)
-        has_waiters = is_awaited(unit, keys[i], blocking.type, 1);
-    for (size_t i = 0; has_waiters && i < blocking.key_count; i++) {
-        if (!unit_get(unit, keys[i], &value))
-            continue;
-        const Collection *collection = slice_equal(value.type, COLLECTION_TYPE_NAMES[blocking.type])
-                                           ? collection_open(unit, keys[i], blocking.type)
-                                           : NULL;
-        is_behind =
-            collection && is_awaited(unit, keys[i], blocking.type, collection_len(collection));
-        collections_close(unit);
-        if (!is_behind)
-            break;
-    }
-    return is_behind;
+    if (waiter_has_left(unit))
+        return true;
+    const RedisArgs keys = {args.at + blocking.first_key, blocking.key_count};
+    for (size_t i = 0; i < keys.len; i++)
+        if (waiters_are_before(unit, keys.at[i], blocking.type))
+            return must_give_way(unit, keys, blocking.type);
+    return false;
 }
 
 /* ---- a command that has found nothing ---- */
@@ -135,6 +137,19 @@ static void describe_streams(Unit *unit, RedisArgs args, const Blocking *blockin
     buf_done(&text);
 }
 
+/* One clock ranks all waiters, whichever servers they use. */
+static void write_arrival(Unit *unit, Buf *keys) {
+    Database *database = unit->database;
+
+    if (!database)
+        return;
+    int64_t arrival_ns = unit->round && database->waiters ? waiter_arrival_ns(unit) : 0;
+    if (!arrival_ns)
+        arrival_ns = database_next_arrival(database, unit->now_ns);
+    if (jetstream_has_level(unit_stream(unit)->js, SECOND_REDIS_LEVEL))
+        packed_write_i64(keys, arrival_ns);
+}
+
 /* It reads the command anew, as a script has used the arena in which its arguments were. */
 void unit_block_if_null(Unit *unit) {
     const Slice reply = slice_from_at(buf_slice(unit->out.buf), unit->reply_at);
@@ -164,6 +179,7 @@ void unit_block_if_null(Unit *unit) {
     }
     if (!unit_has_failed(unit)) {
         unit->state = UNIT_BLOCKED;
+        write_arrival(unit, &keys);
         packed_write_slice(&unit->awaited, buf_slice(&command));
         buf_append(&unit->awaited, buf_slice(&keys));
     }
@@ -172,6 +188,22 @@ void unit_block_if_null(Unit *unit) {
 }
 
 /* ---- waits ---- */
+
+bool blocking_read_key(Slice *keys, Slice *out_name, uint64_t *out_ms, uint64_t *out_seq) {
+    return packed_read_slice(keys, out_name) && packed_read_u64(keys, out_ms) &&
+           packed_read_u64(keys, out_seq);
+}
+
+int64_t blocking_arrival_ns(Slice keys, int64_t otherwise) {
+    uint64_t count, unused;
+    int64_t arrival_ns;
+
+    if (!packed_read_u64(&keys, &unused) || !packed_read_u64(&keys, &count))
+        return otherwise;
+    while (count && blocking_read_key(&keys, &(Slice){0}, &unused, &unused))
+        count--;
+    return !count && packed_read_i64(&keys, &arrival_ns) ? arrival_ns : otherwise;
+}
 
 void blocking_send_wait(ObjectCall *call, const ObjectAccess *access, const WaitRequest *request) {
     Buf body = {0};

@@ -5,6 +5,7 @@
  *
  *   CallAnswer.awaited:  the unit in its new form (len, bytes; empty if it stays) | keys
  *   keys:                type | count | of each: key (len, bytes) | id of its last entry (ms, seq)
+ *                        | arrival at the leader, from SECOND_REDIS_LEVEL on
  *   wait:                waiter | server | arrival | hold_ms | keys
  *   its answer:          one byte if the waiter is woken, or nothing if it should wait anew
  *   leave:               waiter */
@@ -29,7 +30,7 @@ bool blocking_parse(RedisArgs args, Blocking *out_blocking);
 typedef struct WaitRequest {
     uint64_t waiter;    /* It is random and not 0, and stays for all waits of one command. */
     uint64_t server;    /* It is the same for all waiters of one process. */
-    int64_t arrival_ns; /* Waiters are woken in this order. It is the cluster's time. */
+    int64_t arrival_ns; /* the order in which waiters are served */
     uint64_t hold_ms;   /* The leader answers after so long at the latest. */
     Slice keys;
 } WaitRequest;
@@ -39,6 +40,10 @@ void blocking_send_wait(ObjectCall *call, const ObjectAccess *access, const Wait
 /* The waiter will not send its call again, so the leader wakes the next one in its place. */
 void blocking_send_leave(const ObjectAccess *access, uint64_t waiter);
 bool wait_request_parse(Slice body, WaitRequest *out_request);
+/* Reads the next key, and the id of its last entry. */
+bool blocking_read_key(Slice *keys, Slice *out_name, uint64_t *out_ms, uint64_t *out_seq);
+/* The arrival that a leader has put behind the keys, or otherwise. */
+int64_t blocking_arrival_ns(Slice keys, int64_t otherwise);
 
 /* All blocked connections and waiters of a server have half of POOL_CALLS. False means that this
  * has not taken the bytes. For any thread. */

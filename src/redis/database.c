@@ -25,6 +25,7 @@ static void init(ObjectState *state) {
 static void stop(ObjectState *state) {
     Database *database = CONTAINER_OF(state, Database, state);
 
+    database->first_arrival_ns = 0;
     sweep_forget(&database->sweep);
     round_stop(&database->round);
     collections_forget(&database->reader);
@@ -55,6 +56,14 @@ static const ObjectStateOps DATABASE_OPS = {sizeof(Database), init,     stop, do
 
 Database *database_of(Stream *stream) {
     return object_state_get(stream, &DATABASE_OPS);
+}
+
+int64_t database_next_arrival(Database *database, int64_t now_ns) {
+    database->last_arrival_ns =
+        now_ns > database->last_arrival_ns ? now_ns : database->last_arrival_ns + 1;
+    if (!database->first_arrival_ns)
+        database->first_arrival_ns = database->last_arrival_ns;
+    return database->last_arrival_ns;
 }
 
 /* ---- reads ---- */
@@ -111,6 +120,7 @@ static void run_read(ApiCall *call, Stream *stream, const ObjectMessage *message
         round_add(&database->round, call);
     }
     buf_reset(&database->read_answer);
+    unit_give_memory(unit);
 }
 
 static void begin_read(ApiCall *call, Stream *stream, const ObjectMessage *message) {
@@ -120,8 +130,11 @@ static void begin_read(ApiCall *call, Stream *stream, const ObjectMessage *messa
 
 static void begin_write(ApiCall *call, Stream *stream, const ObjectMessage *message) {
     Database *database = database_of(stream);
+    Request request;
 
     call->wait.mark = 0;
+    if (database->waiters && request_parse(message->body, &request) && request.waiter)
+        waiters_on_call(database->waiters, request.waiter);
     round_add(&database->round, call);
 }
 

@@ -46,8 +46,10 @@ typedef enum UnitState {
     UNIT_POSTPONED, /* It needs a round, or the next one. */
     UNIT_UNSERVED,  /* The stream takes no writes now, and the sender should try again. */
     UNIT_EVICTED, /* It has missed a page of the key in Unit.error, and runs again without that. */
-    UNIT_LACKS_TEXT, /* It names a script that is unknown here, and that the sender may know. */
-    UNIT_BLOCKED,    /* It is a blocking command, and waits for what Unit.awaited says. */
+    UNIT_LACKS_TEXT,   /* It names a script that is unknown here, and that the sender may know. */
+    UNIT_BLOCKED,      /* It is a blocking command, and waits for what Unit.awaited says. */
+    UNIT_HELD,         /* a blocking command that runs after earlier waiters (waiters.c) */
+    UNIT_LACKS_MEMORY, /* it runs again when other units have given theirs back */
 } UnitState;
 
 /* It runs one unit after the other. */
@@ -60,6 +62,7 @@ struct Unit {
     Arena *arena;
     size_t work_us; /* since the read or the turn began */
     uint64_t total_work_us;
+    size_t claimed_bytes;  /* of SHARE_REDIS_UNITS, until the round or the read ends */
     KeptCollections *kept; /* It is NULL unless a collection was used just now. */
 
     /* These belong to the call. */
@@ -76,11 +79,15 @@ struct Unit {
     Buf error;
     int64_t now_ns;
     size_t reply_at;
-    size_t granted_bytes; /* The memory suffices for so many bytes of reply and writes. */
+    size_t granted_bytes; /* of replies and writes, up to which unit_check_size has nothing to do */
     Buf subject;          /* It begins with the prefix, and has the key that was used last. */
     size_t prefix_len;
     Buf headers;
-    int64_t list_growth; /* It is the sum for all lists, in elements. */
+    /* What reserve.c judges the unit by. */
+    int64_t list_growth;               /* in elements, of all lists */
+    uint64_t puts_before, expiry_puts; /* of Writes.puts: at its start; by EXPIRE and its kin */
+    bool has_taken_element, has_taken_member; /* from a list; from a sorted set */
+    bool has_renamed;
     uint64_t evicted_tree;
     StoredMsg read; /* The last value borrows from it. */
 
@@ -124,11 +131,19 @@ struct Round {
     Buf expired; /* expired_keys.c: the packed subjects of keys */
     Writes writes;
     bool may_grow, is_flush;
+    bool has_drawn; /* on the reserve */
     RoundAdmission admission;
     ApiError refusal; /* Its text is static. */
     RoundProposal proposal;
     ObjectStep purge;
 };
+
+/* reserve.c */
+typedef struct Reserve {
+    uint64_t drawn_bytes;
+    uint64_t bucket_bytes; /* when drawn_bytes was last brought up to date */
+    bool has_workers;
+} Reserve;
 
 struct Database {
     ObjectState state;
@@ -137,7 +152,9 @@ struct Database {
     Round round;
     Map64 refreshes; /* refresh.c: sequence -> anything */
     Sweep sweep;
-    Waiters *waiters; /* It is NULL until a command has blocked. */
+    Reserve reserve;
+    Waiters *waiters;                          /* NULL until a command has blocked */
+    int64_t first_arrival_ns, last_arrival_ns; /* that this leader has given to waiters, or 0 */
 };
 
 static inline void buf_reset(Buf *buf) {
@@ -153,6 +170,8 @@ extern const ObjectVerb REDIS_READ_VERB, REDIS_WRITE_VERB, REDIS_WAIT_VERB, REDI
 Database *database_of(Stream *stream);
 /* The bucket's config allows Redis calls. */
 bool database_is_possible(const Stream *stream);
+/* The arrival of a waiter: about now_ns, and later than all before it. */
+int64_t database_next_arrival(Database *database, int64_t now_ns);
 
 /* ---- unit.c: the keys ---- */
 
@@ -229,12 +248,22 @@ size_t request_flush_bytes(const Request *request, Arena *arena);
 
 /* ---- unit_limits.c ---- */
 
-/* This fails the unit if its reply and its writes are too large, or if the memory is short. */
+/* Claims the memory for the replies and writes so far. Fails the unit if its own are too large, or
+ * if the memory is short. */
 void unit_check_size(Unit *unit);
-/* This fails the unit if there is no room for its writes. */
+/* The answers of the round or the read have left. */
+void unit_give_memory(Unit *unit);
+/* A unit that has lacked memory may try again. */
+bool unit_may_find_memory(const Stream *stream);
+
+/* ---- reserve.c ---- */
+
+/* The command has made so many puts, and at least one. */
+void unit_note_writes(Unit *unit, const RedisCommand *command, uint64_t puts);
+/* Fails the unit if there is no room for its writes. */
 void unit_check_room(Unit *unit);
-/* This fails the unit for a write that the server has refused. */
-void unit_refuse(Unit *unit, ApiError error);
+/* The round's entry is applied. */
+void reserve_on_applied(Round *round);
 
 /* ---- watch.c ---- */
 
@@ -247,8 +276,8 @@ void unit_publish(Unit *unit, RedisArgs args);
 
 /* ---- blocking.c ---- */
 
-/* The unit is this one command, which blocks, and earlier waiters have a claim to all that it could
- * take. So it finds nothing. */
+/* The unit is this one command. True: it blocks, and must not take anything before an earlier
+ * waiter. The unit is then UNIT_HELD, or else finds nothing. */
 bool unit_comes_behind_waiters(Unit *unit, RedisArgs args);
 /* The unit is one command, and has run. */
 void unit_block_if_null(Unit *unit);
@@ -259,10 +288,19 @@ EntryId last_entry_id(struct Collection *stream);
 
 void waiters_run_wait(ApiCall *call, Stream *stream, const ObjectMessage *message);
 void waiters_run_leave(ApiCall *call, Stream *stream, const ObjectMessage *message);
-/* The call of that waiter has run, so no element is kept for it any more. */
-void waiters_on_return(Waiters *all, uint64_t waiter);
-/* At least count commands wait for elements of that type there, or are woken for them. */
-bool waiters_await(const Waiters *all, Slice subject, CollectionType type, uint64_t count);
+/* The call of a woken waiter has reached the leader. */
+void waiters_on_call(Waiters *all, uint64_t id);
+/* These five are for a unit of a call, in a round, if the database has Waiters. */
+bool waiters_are_before(Unit *unit, Slice name, CollectionType type);
+/* The command waits for keys, and would take from name, which has len elements and earlier waiters.
+ * False: none will be left for it. True: the call ends before the unit, or is taken if the unit is
+ * its first. */
+bool waiters_hold(Unit *unit, RedisArgs keys, CollectionType type, Slice name, uint64_t len);
+bool waiter_has_left(const Unit *unit);
+/* 0 if the unit's command has no place yet. */
+int64_t waiter_arrival_ns(const Unit *unit);
+/* The call has its answer. */
+void waiters_on_answer(const Unit *unit);
 /* The round's units have run. */
 void waiters_look(Waiters *all);
 /* The writes that the last look has seen are dropped. */
@@ -285,6 +323,10 @@ void round_stop(Round *round);
 void round_done(Round *round);
 /* This takes call. */
 void round_add(Round *round, ApiCall *call);
+/* Takes call, which runs before all that wait, and in the current round if that is still open. */
+void round_add_first(Round *round, ApiCall *call);
+/* Takes call, whose first unit is UNIT_LACKS_MEMORY. Later calls overtake it. */
+void round_add_when_memory_is_back(Round *round, ApiCall *call);
 /* A round begins in this turn, or after the current one. */
 void round_ask(Round *round);
 /* This is for the leader's own work, which can wait a moment for the round of a call. */

@@ -4,6 +4,7 @@
 #include "journal/store_memory.h"
 #include "redis/database_private.h"
 #include "store/format/delete_flag.h"
+#include "stream/message/large_gets.h"
 
 #define LATER_NS ((uint64_t)50 * NS_PER_MS)
 
@@ -48,6 +49,29 @@ void round_add(Round *round, ApiCall *call) {
         round_ask(round);
 }
 
+void round_add_first(Round *round, ApiCall *call) {
+    list_push_front(&round->waiting, &call->wait.link);
+    if (round->phase == ROUND_NONE)
+        round_ask(round);
+}
+
+static void on_memory_poll(Wait *wait, WaitEnd end) {
+    ApiCall *call = CONTAINER_OF(wait, ApiCall, wait);
+    Stream *stream = end == WAIT_READY ? api_call_stream(call) : NULL;
+
+    if (!stream || !stream_is_served(stream))
+        object_abandon(call);
+    else if (unit_may_find_memory(stream))
+        round_add(&database_of(stream)->round, call);
+    else
+        large_get_wait(stream, wait);
+}
+
+void round_add_when_memory_is_back(Round *round, ApiCall *call) {
+    call->wait.done = on_memory_poll;
+    large_get_wait(stream_of(round), &call->wait);
+}
+
 /* ---- the end ---- */
 
 static void end_pause(Round *round) {
@@ -78,9 +102,11 @@ static void end(Round *round, RoundAdmission next) {
     buf_reset(&round->receipts);
     buf_done(&round->expired);
     writes_clear(&round->writes);
+    unit_give_memory(&round->unit);
     round->phase = ROUND_NONE;
     round->admission = next;
-    round->is_stopped = round->is_interrupted = round->may_grow = round->is_flush = false;
+    round->is_stopped = round->is_interrupted = round->is_flush = false;
+    round->may_grow = round->has_drawn = false;
     if (round->is_asked || !list_is_empty(&round->waiting))
         round_ask(round);
 }
@@ -135,6 +161,7 @@ static void on_applied(RoundProposal *proposal) {
     /* The commit has confirmed the lead, also for the calls that have only read. */
     for (size_t i = 0; i < round->calls.len; i++)
         object_call_end_entry(round->calls.at[i].call, true);
+    reserve_on_applied(round);
     answer_calls(round);
 }
 

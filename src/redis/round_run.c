@@ -184,15 +184,17 @@ static bool run_call(Round *round, Aheads *aheads, ApiCall *call, const Request 
     while (unit_run_next(unit, stream_clock(stream)) && is_open(round, stream, began_ns))
         continue;
     if (unit_has_answer(unit)) {
-        if (request->waiter && unit->database->waiters)
-            waiters_on_return(unit->database->waiters, request->waiter);
+        if (unit->database->waiters)
+            waiters_on_answer(unit);
         if (unit->written.units)
             add_receipt(round, aheads, call);
         unit_end_call(unit);
         add_call(round, call, unit->replies_at, unit->written.units > 0);
     } else if (unit->state == UNIT_UNSERVED) {
         object_abandon(call);
-    } else {
+    } else if (unit->state == UNIT_LACKS_MEMORY) {
+        round_add_when_memory_is_back(round, call);
+    } else if (unit->state != UNIT_HELD) {
         return false;
     }
     return true;

@@ -1,106 +1,101 @@
-/* Whether the server has the memory for a unit, and the bucket has room for its writes. */
+/* The size of a unit, and the memory that it claims.
+ *
+ * A round or a read claims memory as its replies and writes grow, for all copies that they will
+ * have on their way to the clients and the log. All claims together must fit below the level
+ * `last`. A unit whose claim does not fit is dropped, so none waits while it holds memory. It runs
+ * again when the others have ended, or gets OOM if that would not help. */
+#include "base/arith.h"
+#include "io/memory_share.h"
 #include "journal/store_memory.h"
 #include "redis/database_private.h"
 #include "redis/redis_call.h"
 
-enum {
-    GRANT_BYTES = 2 * 1024 * 1024,
-    /* A reply or a write is copied so often on its way to the client or the log. */
-    COPIES = 3,
-    COMMAND_MEMORY_BYTES_MAX = 256 * 1024 * 1024,
-    /* Lists stop growing so much before max_bytes. Workers need that room to note what they take.
-     */
-    WORKERS_SHARE = 16,
-};
+/* Claims grow in such steps, and the first is free. */
+constexpr size_t STEP_BYTES = 64 * 1024;
+/* Even a full server runs such a unit, but only one after the other. */
+constexpr size_t SMALL_UNIT_BYTES = 2 * 1024 * 1024;
+/* of a reply or a write */
+constexpr size_t COPIES = 3;
+constexpr size_t COMMAND_MEMORY_BYTES_MAX = 256 * 1024 * 1024;
 
-void unit_check_size(Unit *unit) {
-    const Writes *writes = unit->round ? &unit->round->writes : &(Writes){0};
-    const size_t reply_bytes = unit->out.buf->len - unit->reply_at + unit->watched.len +
-                               unit->published.len - unit->done.published.len;
-    const size_t bytes = reply_bytes + writes->unit_bytes + unit->held_bytes / COPIES;
+/* An answer that has left its round is still to be copied to its connection. */
+static uint64_t claimed_by_all(void) {
+    return memory_share_taken(SHARE_REDIS_UNITS) + memory_share_taken(SHARE_ANSWERS);
+}
+
+/* Raises the claim to bytes, of which unit_bytes are for the current unit. The claim is taken
+ * before the others are read, so of two workers at least one sees the other. The leader's own units
+ * are small, and cannot run again. */
+static void claim(Unit *unit, size_t bytes, size_t unit_bytes) {
     const Stream *stream = unit_stream(unit);
 
-    if (writes->of_unit.len > REDIS_UNIT_WRITES_MAX)
-        unit_fail(unit, "ERR a command, MULTI or script may write at most %d keys and pages",
-                  REDIS_UNIT_WRITES_MAX);
-    if (bytes <= unit->granted_bytes + GRANT_BYTES)
+    if (!stream || bytes <= unit->claimed_bytes || unit_has_failed(unit))
         return;
+    memory_share_take(SHARE_REDIS_UNITS, bytes - unit->claimed_bytes);
+    const uint64_t others = minus_or_zero(claimed_by_all(), bytes),
+                   available = journal_measure_memory(stream->js->journal).for_merge;
+    const bool is_small = unit_bytes <= COPIES * SMALL_UNIT_BYTES,
+               is_alone = others < SMALL_UNIT_BYTES;
+
+    if (bytes + others <= available || (is_small && is_alone) || !unit->call) {
+        unit->claimed_bytes = bytes;
+        return;
+    }
+    memory_share_give(SHARE_REDIS_UNITS, bytes - unit->claimed_bytes);
+    if (is_small || (!is_alone && unit_bytes <= available + others))
+        unit->state = UNIT_LACKS_MEMORY;
+    else
+        unit_fail(unit, "OOM the server lacks the memory for so large a command or reply");
+}
+
+bool unit_may_find_memory(const Stream *stream) {
+    const uint64_t others = claimed_by_all();
+    return others < SMALL_UNIT_BYTES ||
+           others <= journal_measure_memory(stream->js->journal).for_merge / 4;
+}
+
+void unit_give_memory(Unit *unit) {
+    if (unit->claimed_bytes)
+        memory_share_give(SHARE_REDIS_UNITS, unit->claimed_bytes);
+    unit->claimed_bytes = 0;
+}
+
+/* The replies and writes of the round or the read, and what the command holds. */
+static size_t bytes_so_far(const Unit *unit) {
+    return unit->out.buf->len + unit->watched.len + unit->published.len +
+           (unit->round ? unit->round->writes.bytes : 0) + unit->held_bytes / COPIES;
+}
+
+static void grant(Unit *unit, size_t bytes) {
+    const size_t write_bytes = unit->round ? unit->round->writes.unit_bytes : 0;
+    const size_t reply_bytes = unit->out.buf->len - unit->reply_at + unit->watched.len +
+                               unit->published.len - unit->done.published.len;
+
     unit->granted_bytes = bytes;
     if (reply_bytes > REDIS_UNIT_BYTES_MAX)
         unit_fail(unit, "ERR the reply would exceed %d MiB", REDIS_UNIT_BYTES_MAX >> 20);
-    else if (writes->unit_bytes > REDIS_UNIT_BYTES_MAX)
+    else if (write_bytes > REDIS_UNIT_BYTES_MAX)
         unit_fail(unit, "ERR a command, MULTI or script may write at most %d MiB",
                   REDIS_UNIT_BYTES_MAX >> 20);
-    else if (stream &&
-             COPIES * (bytes + GRANT_BYTES) > journal_measure_memory(stream->js->journal).for_merge)
-        unit_fail(unit, "OOM the server lacks the memory for so large a command or reply");
+    else
+        claim(unit, COPIES * (bytes / STEP_BYTES + 1) * STEP_BYTES,
+              COPIES * (reply_bytes + write_bytes) + unit->held_bytes);
+}
+
+void unit_check_size(Unit *unit) {
+    const size_t bytes = bytes_so_far(unit);
+
+    if (unit->round && unit->round->writes.of_unit.len > REDIS_UNIT_WRITES_MAX)
+        unit_fail(unit, "ERR a command, MULTI or script may write at most %d keys and pages",
+                  REDIS_UNIT_WRITES_MAX);
+    if (bytes > unit->granted_bytes + STEP_BYTES)
+        grant(unit, bytes);
 }
 
 void unit_check_memory(Unit *unit, size_t bytes) {
-    const Stream *stream = unit_stream(unit);
-
     if (bytes > COMMAND_MEMORY_BYTES_MAX)
-        unit_fail(unit, "ERR the command would need more than %d MiB of memory",
+        unit_fail(unit, "ERR the command would need more than %zu MiB of memory",
                   COMMAND_MEMORY_BYTES_MAX >> 20);
-    else if (stream && bytes > GRANT_BYTES &&
-             bytes > journal_measure_memory(stream->js->journal).for_merge)
-        unit_fail(unit, "OOM the server lacks the memory for so large a command or reply");
-}
-
-void unit_refuse(Unit *unit, ApiError error) {
-    if (object_result_of(error).status == OBJECT_FULL)
-        unit_fail(unit, "OOM command not allowed: %.*s", SLICE_ARG(error.text));
-    else if (error.code == JSStreamStoreFailedF && !unit_stream(unit)->is_replicated)
-        unit_fail(unit, "ERR %.*s", SLICE_ARG(error.text));
-    else if (!unit_has_failed(unit))
-        unit->state = UNIT_UNSERVED;
-}
-
-/* A write that is not counted yet is taken to replace nothing. */
-static ApiError find_lack(const Round *round, Stream *stream) {
-    const StreamConfig *config = stream->config;
-    const Writes *writes = &round->writes;
-    uint64_t bytes = stream->state.bytes + writes->bytes - writes->replaced_bytes;
-    const uint64_t messages =
-        stream->state.messages + writes->all.len - writes->removals - writes->replaced_messages;
-
-    if (round->admission != ADMITS_ALL)
-        return round->refusal;
-    if (config->discard == DISCARD_NEW && config->max_msgs > 0 &&
-        messages > (uint64_t)config->max_msgs)
-        return (ApiError){.code = JSStreamStoreFailedF, .text = LIT("maximum messages exceeded")};
-    if (config->discard == DISCARD_NEW && config->max_bytes > 0 && round->unit.list_growth > 0)
-        bytes += (uint64_t)config->max_bytes / WORKERS_SHARE;
-    if (config->max_bytes > 0 &&
-        (config->discard == DISCARD_NEW ? bytes : writes->unit_bytes) > (uint64_t)config->max_bytes)
-        return (ApiError){.code = JSStreamStoreFailedF, .text = LIT("maximum bytes exceeded")};
-    return stream_find_server_refusal(
-        stream, &(Record){.type = RECORD_ROUND, .payload.len = writes->bytes});
-}
-
-static void count_next(void *cookie) {
-    Unit *unit = cookie;
-    writes_count_next(&unit->round->writes, unit_stream(unit));
-}
-
-void unit_check_room(Unit *unit) {
-    Round *round = unit->round;
-    Stream *stream = unit_stream(unit);
-
-    if (!api_failed(find_lack(round, stream))) {
-        round->may_grow = true;
-        return;
-    }
-    while (round->writes.counted < round->writes.all.len && unit_look_up(unit, count_next, unit))
-        unit_count_work(unit, 1);
-    if (unit_has_failed(unit))
-        return;
-    const ApiError lack = find_lack(round, stream);
-    if (!api_failed(lack)) {
-        round->may_grow = true;
-    } else if (round->admission == ADMITS_NONE || object_result_of(lack).status != OBJECT_FULL ||
-               writes_unit_grows(&round->writes)) {
-        stream->failed_writes++;
-        unit_refuse(unit, lack);
-    }
+    else if (bytes > STEP_BYTES)
+        claim(unit, (COPIES * bytes_so_far(unit) + bytes) / STEP_BYTES * STEP_BYTES, bytes);
 }

@@ -6,8 +6,13 @@ static void (*const COMMANDS[REDIS_COMMAND_COUNT])(Unit *unit, RedisArgs args) =
 #include "proto/redis/redis_commands.def"
 };
 
+static uint64_t puts_of(const Unit *unit) {
+    return unit->round ? unit->round->writes.puts : 0;
+}
+
 void unit_run_command(Unit *unit, RedisArgs args) {
     const RedisCommand *command = redis_command_check(args, unit->out);
+    const uint64_t puts = puts_of(unit);
 
     if (command && command->kind == REDIS_KIND_PLAIN)
         redis_run_plain(command, args, unit->now_ns, unit->out);
@@ -17,6 +22,8 @@ void unit_run_command(Unit *unit, RedisArgs args) {
         redis_write_refusal(unit->out, command->name, (Slice){0});
     if (unit->collections)
         collections_close(unit);
+    if (command && puts_of(unit) != puts)
+        unit_note_writes(unit, command, puts_of(unit) - puts);
     unit_count_work(unit, 1);
 }
 
@@ -88,6 +95,9 @@ void unit_begin(Unit *unit, int64_t now_ns) {
     unit->reply_at = unit->out.buf->len;
     unit->granted_bytes = 0;
     unit->list_growth = 0;
+    unit->expiry_puts = 0;
+    unit->puts_before = puts_of(unit);
+    unit->has_taken_element = unit->has_taken_member = unit->has_renamed = false;
 }
 
 bool unit_end(Unit *unit) {

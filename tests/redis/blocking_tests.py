@@ -4,11 +4,13 @@ import collections
 import concurrent.futures
 import contextlib
 import json
+import resource
 import select
 import signal
 import socket
 import struct
 
+from lib.cluster.clocks import give_clock, set_clock
 from lib.cluster.rig import ask
 from lib.resp.valkey import Valkey
 from lib.resp.wire import Error, encode
@@ -123,6 +125,120 @@ def waiters_are_served_in_the_order_of_their_arrival(context):
         assert [blocked(observer) for observer in observers] == [0] * len(servers)
 
 
+# The commands block one after the other, and one MULTI then has something for each.
+SERVED_TOGETHER = [
+    (["BLPOP k 0"] * 9, ["RPUSH k 1 2 3 4 5 6 7 8 9"]),
+    (["BRPOP k 0", "BLMOVE k to LEFT LEFT 0", "BRPOPLPUSH k to 0"] * 2, ["RPUSH k 1 2 3 4 5 6"]),
+    (["BZPOPMIN k 0", "BZPOPMAX k 0"] * 3, ["ZADD k 1 a 2 b 3 c 4 d 5 e 6 f"]),
+    (["BLPOP urgent later 0"] * 6, ["RPUSH later 4 5 6", "RPUSH urgent 1 2 3"]),
+    (["BLPOP a b 0", "BLPOP b 0", "BLPOP c b 0", "BLPOP a 0"], ["RPUSH a 1 2", "RPUSH b 3 4"]),
+    (["BLMPOP 0 1 k LEFT COUNT 2"] * 3 + ["BLMPOP 0 1 k LEFT COUNT 9"], ["RPUSH k 1 2 3 4 5 6 7 8"]),
+    (["BZMPOP 0 1 k MAX COUNT 2", "BZMPOP 0 1 k MAX COUNT 9"], ["ZADD k 1 a 2 b 3 c"]),
+    (["BLMOVE a b LEFT RIGHT 0"] * 3 + ["BLPOP b 0"] * 3, ["RPUSH a 1 2 3"]),
+]
+
+
+def line_up(waiters, observers, commands):
+    """Waiter and observer n are clients of the same server."""
+    for waiter, observer, command in zip(waiters, observers, commands, strict=False):
+        block(waiter, observer, *command.split())
+        observer.call("EXISTS", "k")  # This read reaches the leader after the wait.
+
+
+def serve_together(waiters, observers, commands, pushes):
+    line_up(waiters, observers, commands)
+    observers[0].pipeline([["MULTI"], *map(str.split, pushes), ["EXEC"]])
+    return [waiter.read() for waiter in waiters[: len(commands)]]
+
+
+@test()
+def waiters_that_are_woken_together_take_in_their_order_as_in_Valkey(context):
+    with context.start() as servers, Valkey() as valkey, contextlib.ExitStack() as stack:
+        ours = [[stack.enter_context(servers.client(-n % len(servers))) for n in range(9)] for _ in range(2)]
+        theirs = [[stack.enter_context(valkey.resp()) for _ in range(9)] for _ in range(2)]
+        ours[1][0].ok("SET", "the bucket", "exists")
+        for case in SERVED_TOGETHER:
+            wanted = serve_together(*theirs, *case)
+            # A server that gets no CPU for a second loses its place, or its lead.
+            assert any(serve_together(*ours, *case) == wanted for _ in range(2)), case
+
+
+@test(servers=(3,))
+def the_order_outlasts_the_leader_and_ignores_the_clocks_of_other_servers(context):
+    servers = context.prepare()
+    for member in servers:
+        give_clock(member, context.layer)
+    with running(servers), contextlib.ExitStack() as stack:
+        insist(servers, 0, "SET", "the bucket", "exists")
+        set_clock(servers[(servers.leader() + 1) % 3], -1)
+        waiters, observers = ([stack.enter_context(servers.client(n % 3)) for n in range(12)] for _ in range(2))
+
+        def order():
+            line_up(waiters, observers, ["BLPOP k 0"] * len(waiters))
+            with servers.wire() as wire:
+                ask(wire, "STREAM.LEADER.STEPDOWN.KV_redis0")
+            observers[0].call("RPUSH", "k", *range(len(waiters)))
+            return [int(waiter.read()[1]) for waiter in waiters]
+
+        assert any(order() == list(range(len(waiters))) for _ in range(3))
+
+
+@test(servers=(3,))
+def a_client_that_leaves_behind_a_frozen_waiter_takes_nothing(context):
+    with context.start() as servers, contextlib.ExitStack() as stack:
+        insist(servers, 0, "SET", "the bucket", "exists")
+        leader = servers.leader()
+        places = [(leader + 1) % 3, leader, leader]
+        waiters, observers = ([stack.enter_context(servers.client(at)) for at in places] for _ in range(2))
+        line_up(waiters, observers, ["BLPOP k 0"] * 3)
+        servers[places[0]].signal(signal.SIGSTOP)
+        try:
+            assert observers[1].call("RPUSH", "k", "a", "b") == 2
+            observers[1].ok("SET", "the second waiter", "is woken")
+            waiters[1].close()
+            assert waiters[2].read() == [b"k", b"a"]
+        finally:
+            servers[places[0]].signal(signal.SIGCONT)
+        assert waiters[0].read() == [b"k", b"b"]
+
+
+def cpu_ticks(servers):
+    total = 0
+    for member in servers:
+        with open(f"/proc/{member.process.pid}/stat") as file:
+            total += sum(map(int, file.read().rpartition(")")[2].split()[11:13]))
+    return total
+
+
+@test(servers=(3,), heavy=True)
+def a_step_down_costs_less_than_the_waiters_did_when_they_came(context):
+    """Many keys stand for more clients, whose connections would cost the test more."""
+    count, keys = 1500, [f"q{number}" for number in range(150)]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    with context.start() as servers, servers.wire() as wire, contextlib.ExitStack() as stack:
+        insist(servers, 0, "SET", "the bucket", "exists")
+        observers = [stack.enter_context(servers.client(at)) for at in range(3)]
+        leader = servers.leader()
+        waiters = [stack.enter_context(servers.client(number % 3)) for number in range(count)]
+        ticks = [cpu_ticks(servers)]
+
+        def until_waiting(wanted):
+            until(lambda: sum(map(blocked, observers)) == wanted, f"{wanted} wait")
+            assert [observer.call("EXISTS", "q1") for observer in observers] == [0] * 3
+            ticks.append(cpu_ticks(servers))
+
+        for waiter in waiters:
+            waiter.send("BRPOP", *keys, 0)
+        until_waiting(count)
+        ask(wire, "STREAM.LEADER.STEPDOWN.KV_redis0")
+        ask(wire, "STREAM.INFO.KV_redis0", wanted=lambda info: info.get("cluster", {}).get("leader") not in (None, servers[leader].name))
+        observers[0].call("RPUSH", "q0", 0)
+        until_waiting(count - 1)
+        assert ticks[2] - ticks[1] < ticks[1] - ticks[0], ticks
+        observers[0].call("RPUSH", "q0", *range(1, count))
+        assert sorted(int(waiter.read()[1]) for waiter in waiters) == list(range(count))
+
+
 @test()
 def a_new_command_takes_only_what_the_waiters_leave(context):
     with (
@@ -145,7 +261,7 @@ def a_new_command_takes_only_what_the_waiters_leave(context):
 
         # A server that gets no CPU for a second loses its place, or its lead.
         assert any(served("only") == [b"only", b"later"] for _ in range(3))
-        assert sorted(served("a", "b")) == [b"a", b"b"]
+        assert any(served("a", "b") == [b"a", b"b"] for _ in range(3))
 
 
 @test()

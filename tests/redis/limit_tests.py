@@ -1,5 +1,6 @@
 """Oversized and endless requests, and clients that do not read: each gets an error or is closed, and others go on."""
 
+import concurrent.futures
 import contextlib
 import re
 import resource
@@ -11,6 +12,7 @@ from lib.resp.wire import Error, encode
 from lib.runner import Skip
 from lib.s3.deployments import ACCOUNTS, MIB, running
 from lib.server import HANG_S, until
+from lib.wire import Closed
 from run import test
 
 LIMIT = 256 * MIB
@@ -137,10 +139,46 @@ FLOODS = {
 }
 
 
-@test(servers=(1,), heavy=True)
-def a_thousand_greedy_connections_stay_within_the_memory(context):
+def skip_with_sanitizer(context):
     if re.search(rb"__[at]san_init", Path(context.binary).read_bytes()):
         raise Skip("a sanitizer has memory of its own")
+
+
+@test(heavy=True)
+def large_replies_of_many_databases_stay_within_the_memory(context):
+    skip_with_sanitizer(context)
+    page, databases = b"p" * 1_000_000, 16
+    servers = context.prepare()
+    for member in servers:
+        set_limit(member, LIMIT)
+
+    def fetch(client, commands):
+        """A client is closed if the unread output of all is too much."""
+        with contextlib.suppress(Closed, ConnectionError):
+            reply = client.pipeline(commands)[-1]
+            assert not isinstance(reply, Error), reply
+            assert (reply if len(commands) == 1 else reply[1]) == [page] * (len(commands[-2:][0]) - 1)
+            return True
+
+    with running(servers), concurrent.futures.ThreadPoolExecutor(2 * databases) as pool:
+        for database in range(databases):
+            with servers.client(db=database) as client:
+                client.ok("SET", "page", page)
+        read = ("MGET", *["page"] * 14)
+        for commands in [read], [("MULTI",), ("INCR", "n"), read, ("EXEC",)]:
+            with contextlib.ExitStack() as stack:
+                clients = [stack.enter_context(servers.client(db=n % databases)) for n in range(2 * databases)]
+                answered = list(pool.map(fetch, clients, [commands] * len(clients)))
+            print(f"{answered.count(True)} of {len(clients)} answered; peaks in MiB: {[peak(member) >> 20 for member in servers]}")
+            assert any(answered) and all(peak(member) < LIMIT for member in servers)
+        for database in range(databases):
+            with servers.client(db=database) as client:
+                assert answered[database::databases].count(True) <= int(client.call("GET", "n")) <= 2
+
+
+@test(servers=(1,), heavy=True)
+def a_thousand_greedy_connections_stay_within_the_memory(context):
+    skip_with_sanitizer(context)
     for what, flood in FLOODS.items():
         with small_server(context) as servers, servers.client() as other:
             other.ok("SET", "large", b"v" * 1_000_000)

@@ -1,5 +1,6 @@
 """Databases that are full: caches evict, and others refuse what grows and go on with what frees."""
 
+import contextlib
 import random
 import re
 
@@ -64,6 +65,124 @@ def a_full_queue_leaves_its_workers_room_and_drains(context):
             ) == [1, 1]
         client.call("DEL", "worker")
         until_swept(servers)
+
+
+# As BullMQ does, a worker locks the job and notes that it has begun.
+TAKE = """local job = redis.call('RPOPLPUSH', 'jobs', 'active')
+redis.call('SET', 'lock:' .. ARGV[1], ARGV[1], 'PX', 30000)
+redis.call('XADD', 'events', '*', 'active', ARGV[1])
+return job"""
+
+
+def flood(client, command, batch):
+    """Sends batches of command(number) until one is refused, and returns how many have passed."""
+    passed = 0
+    for first in range(0, 200_000, batch):
+        replies = client.pipeline([command(number) for number in range(first, first + batch)])
+        errors = {reply.code for reply in replies if isinstance(reply, Error)}
+        passed += sum(not isinstance(reply, Error) for reply in replies)
+        if errors:
+            assert errors == {"OOM"}, replies
+            return passed
+    raise AssertionError("nothing was refused")
+
+
+def fill_with_jobs(client, bulk_bytes):
+    """Other data takes most of the room, and small jobs the rest."""
+    noise = random.Random(1)
+    for number in range(100):
+        client.ok("SET", f"session:{number}", number)
+    assert client.call("LPUSH", "jobs", *(element(number, 300) for number in range(300))) == 300
+    flood(client, lambda _: ("LPUSH", "bulk", noise.randbytes(bulk_bytes)), 10)
+    flood(client, lambda number: ("LPUSH", "jobs", element(300 + number, 300)), 100)
+
+
+def work_as_RQ(client, number):
+    assert client.call("HSET", f"worker:{number}", "state", "idle") == 1
+    job = client.call("BLMOVE", "jobs", f"taken:{number}", "RIGHT", "LEFT", 1)
+    assert job == element(number, 300), job
+    assert client.call("ZADD", "started", number, job) == 1
+    assert client.call("LREM", f"taken:{number}", 1, job) == 1
+    assert client.call("ZREM", "started", job) == 1
+
+
+def check_that_workers_drain(client):
+    for number in range(20):
+        work_as_RQ(client, number)
+    # Producers of other kinds take all that they get.
+    flood(client, lambda number: ("HSET", f"job:{number}", "data", VALUE * 3), 50)
+    flood(client, lambda number: ("ZADD", "delayed", number, element(number)), 50)
+    for number in range(20, 300, 2):
+        assert client.call("BLMOVE", "jobs", "active", "RIGHT", "LEFT", 1) == element(number, 300)
+        assert client.call("EVAL", TAKE, 0, number) == element(number + 1, 300)
+        if number % 20 == 0:  # Until then the workers have only taken room.
+            client.ok("LTRIM", "active", 1, 0)
+    assert client.pipeline([("EXPIRE", f"session:{number}", 1000) for number in range(100)]) == [1] * 100
+    client.ok("RENAME", "bulk", "the jobs that nobody wants")
+    client.ok("RENAME", "session:1", "a session with a longer name")
+
+
+@test()
+def workers_drain_a_queue_at_the_limit_of_the_bucket_the_account_and_the_server(context):
+    account = ACCOUNTS.replace("jetstream: enabled", f"jetstream: {{max_file: {2 * context.servers}MB}}")
+    for options, config in [
+        ({}, {"max_bytes": 2 * MIB}),
+        ({}, {"max_msgs": 600}),
+        ({"conf": account}, {}),
+        ({"jetstream": "max_file: 2MB"}, {}),
+        ({"jetstream": "max_mem: 2MB, max_file: 1GB"}, {"storage": "memory"}),
+    ]:
+        with context.start(**options) as servers, servers.client(len(servers) - 1) as client:
+            create_bucket(servers, num_replicas=len(servers), **config)
+            fill_with_jobs(client, 10_000)
+            check_that_workers_drain(client)
+            assert client.call("LPUSH", "jobs", *[VALUE] * 300).code == "OOM", (options, config)
+            assert "max_msgs" in config or servers.stream_info()["state"]["bytes"] < 3.2 * MIB
+
+
+@test(servers=(1,))
+def the_reserve_is_there_after_a_start_with_a_lower_limit_and_has_an_end(context):
+    with context.start(jetstream="max_file: 4MB") as servers:
+        with servers.client() as client:
+            fill_with_jobs(client, 10_000)
+        servers[0].stop()
+        servers.cluster.room = "max_file: 1MB"
+        servers[0].start()
+        servers.until_ready()
+        with servers.client() as client:
+            assert client.call("LPUSH", "jobs", "x").code == "OOM"
+            work_as_RQ(client, 0)
+            greedy = "redis.call('RPOP', 'jobs') return redis.call('SET', KEYS[1], ARGV[1])"
+            assert 8 <= until_refused(client, lambda number: ("EVAL", greedy, 1, number, VALUE * 100)) <= 11
+            assert client.call("DEL", 0) == 1
+            assert client.call("EVAL", greedy, 1, "again", VALUE * 90) == "OK"
+
+
+@test(heavy=True)
+def workers_drain_a_queue_on_full_volumes(context):
+    """In a cluster only the followers are full."""
+    servers = context.prepare(jetstream="max_file: 4GB, segment_bytes: 4MB")
+    with contextlib.ExitStack() as stack:
+        for member in list(servers)[-2:]:
+            stack.enter_context(volume(f"{member.dir}/store", 40 * MIB))
+        stack.enter_context(running(servers))
+        create_bucket(servers, num_replicas=len(servers))
+        with servers.wire() as wire:
+            place = {"placement": {"preferred": servers[0].name}}
+            until(lambda: servers.leader() == 0 or (wire.api("STREAM.LEADER.STEPDOWN.KV_redis0", place) and False), "the lead")
+        with servers.client() as client:
+            fill_with_jobs(client, 100_000)
+            check_that_workers_drain(client)
+
+
+@test(servers=(1,), heavy=True)
+def workers_drain_a_queue_that_has_filled_the_memory(context):
+    servers = context.prepare(jetstream="max_mem: 1GB, segment_bytes: 4MB")
+    set_limit(servers[0])
+    with running(servers), servers.client() as client:
+        create_bucket(servers, storage="memory")
+        fill_with_jobs(client, 100_000)
+        check_that_workers_drain(client)
 
 
 @test(servers=(1,), heavy=True)

@@ -103,6 +103,7 @@ static void on_wait_over(ObjectCall *wait, ObjectResult result, const ObjectMess
 
     blocked->is_known = is_woken;
     blocked->lacks_bucket = result.status == OBJECT_NO_BUCKET;
+    connection->pipeline.call.waiter = is_woken ? blocked->request.waiter : 0;
     if (is_woken)
         send_call(blocked);
     else if (result.status == OBJECT_OK && connection->conn->home->now_ns < blocked->deadline_ns)
@@ -134,11 +135,12 @@ static void on_timer(Timer *timer) {
 }
 
 /* False: there are too many. */
-static bool begin(RedisConnection *connection) {
+static bool begin(RedisConnection *connection, Slice keys) {
     RedisPipeline *pipeline = &connection->pipeline;
     Worker *home = connection->conn->home;
     /* Its keys are in the call, here, and in the wait. */
     const size_t bytes = BLOCKING_CALL_BYTES + sizeof(RedisBlocked) + 3 * pipeline->call.units.len;
+    const int64_t arrival_ns = blocking_arrival_ns(keys, jetstream_now_ns(pipeline->access.js));
     uint64_t timeout_ms = 0;
 
     if (!blocking_take_memory(bytes))
@@ -148,20 +150,19 @@ static bool begin(RedisConnection *connection) {
     *blocked = (RedisBlocked){.connection = connection,
                               .request = {.waiter = rand_u64(&home->rand) | 1,
                                           .server = connection->port->start_ns,
-                                          .arrival_ns = jetstream_now_ns(pipeline->access.js)},
+                                          .arrival_ns = arrival_ns},
                               .wait.done = on_wait_over,
                               .deadline_ns = timeout_ms && timeout_ms < TIMEOUT_MS_MAX
                                                  ? pipeline->sent_ns + timeout_ms * NS_PER_MS
                                                  : UINT64_MAX,
                               .bytes = bytes};
     timer_init(&blocked->timer, on_timer);
-    pipeline->call.waiter = blocked->request.waiter;
     connection->counts->blocked++;
     return true;
 }
 
 void redis_block(RedisConnection *connection, Slice keys) {
-    if (!connection->blocked && !begin(connection)) {
+    if (!connection->blocked && !begin(connection, keys)) {
         reply(connection, TOO_MANY, (Slice){0});
         return;
     }
