@@ -177,7 +177,7 @@ void replica_room_on_send(const Replica *replica, ConsensusMessage *message) {
     uint64_t window = replica_has_much_to_apply(replica)
                           ? 0
                           : store_memory_window(replica->journal->store->memory);
-    /* Likewise, a window ends only when a tick has seen that. */
+    /* A window ends only at a tick, so that the ticks notice each new one. */
     if ((replica->journal->had_window || needs_window(replica->journal, &budget)) &&
         budget.window < window)
         window = budget.window;
