@@ -3,6 +3,7 @@
 #include "catalog/bucket_change.h"
 #include "object/bucket/bucket_ops.h"
 #include "object/bucket/declared_bucket.h"
+#include "proto/json_members.h"
 #include "redis/blocking.h"
 #include "redis/database_private.h"
 #include "redis/script/script_call.h"
@@ -13,11 +14,17 @@ static bool may_publish(const RedisCommand *command) {
            command->id == REDIS_COMMAND_evalsha;
 }
 
+static bool may_flush(const RedisCommand *command) {
+    return command->id == REDIS_COMMAND_flushdb || command->id == REDIS_COMMAND_eval ||
+           command->id == REDIS_COMMAND_evalsha;
+}
+
 void redis_call_add_command(RedisCall *call, const RedisCommand *command, RedisArgs args) {
     request_write_args(&call->units, args);
     call->command_count++;
     call->writes |= command->flags & REDIS_WRITES;
     call->may_publish |= may_publish(command);
+    call->may_flush |= may_flush(command);
     call->has_scripts |= is_script_command(command);
 }
 
@@ -26,6 +33,7 @@ void redis_queue_add_command(RedisQueue *queue, const RedisCommand *command, Red
     queue->count++;
     queue->writes |= command->flags & REDIS_WRITES;
     queue->may_publish |= may_publish(command);
+    queue->may_flush |= may_flush(command);
     queue->has_scripts |= is_script_command(command);
 }
 
@@ -39,6 +47,7 @@ void redis_call_add_multi(RedisCall *call, const RedisQueue *queue, Slice watche
     call->command_count += 1 + queue->count;
     call->writes |= queue->writes;
     call->may_publish |= queue->may_publish;
+    call->may_flush |= queue->may_flush;
     call->has_scripts |= queue->has_scripts;
 }
 
@@ -91,7 +100,7 @@ static void finish(RedisCall *call, const CallAnswer *answer) {
         replace_first(call, blocked);
     if (redis_call_is_empty(call)) {
         call->command_count = 0;
-        call->writes = call->may_publish = call->has_scripts = false;
+        call->writes = call->may_publish = call->may_flush = call->has_scripts = false;
         buf_reset(&call->units);
     }
     call->done(call, &(RedisAnswer){.units = answer->units,
@@ -239,14 +248,21 @@ static void on_answer(ObjectCall *sent, ObjectResult result, const ObjectMessage
 
 static void send_to_leader(RedisCall *call) {
     Request request = request_of(call);
-    Buf texts = {0};
+    Buf texts = {0}, client = {0};
 
+    if (call->may_flush && jetstream_has_level(call->access->js, SECOND_REDIS_LEVEL)) {
+        buf_append_char(&client, '{');
+        json_add_text(&client, "host", slice_of_text(call->access->host));
+        buf_append_char(&client, '}');
+    }
+    request.client = buf_slice(&client);
     if (call->has_texts)
         script_call_write_texts(&texts, call->access, request.units);
     request.texts = buf_slice(&texts);
     request.has_texts = call->has_texts;
     request_write_end(&call->units, &request);
     buf_done(&texts);
+    buf_done(&client);
     call->sent.done = on_answer;
     object_call_send(&call->sent, &call->bucket,
                      call->writes ? &REDIS_WRITE_VERB : &REDIS_READ_VERB,
@@ -272,5 +288,5 @@ void redis_call_done(RedisCall *call) {
     buf_done(&call->config);
     buf_done(&call->units);
     call->command_count = 0;
-    call->writes = call->may_publish = call->has_scripts = false;
+    call->writes = call->may_publish = call->may_flush = call->has_scripts = false;
 }

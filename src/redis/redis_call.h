@@ -19,6 +19,7 @@ enum {
      * keys. Beyond that it gets an error, and writes nothing. The owner checks the first limit. */
     REDIS_UNIT_BYTES_MAX = 32 * 1024 * 1024,
     REDIS_UNIT_WRITES_MAX = 65536,
+    REDIS_HOST_BYTES = 64,
 };
 
 /* It says who calls which database. It is borrowed until the call is answered or cancelled. */
@@ -29,8 +30,9 @@ typedef struct RedisAccess {
     /* The configuration declares the bucket so, which counts if the first write has to create it.
      * It may be NULL. */
     const struct DeclaredBucket *declared;
-    Slice channel_bucket; /* It is that of database 0 (channel.h). */
-    Slice author;         /* as author_text gives it */
+    Slice channel_bucket;        /* It is that of database 0 (channel.h). */
+    Slice author;                /* as author_text gives it */
+    char host[REDIS_HOST_BYTES]; /* the client's IP address, for the log */
     uint64_t value_bytes_max;
     bool is_resp3;
     bool may_write;   /* Its scripts get no process that has run those of a login without this. */
@@ -65,7 +67,7 @@ struct RedisCall {
     /* The rest is private. */
     Buf units;
     size_t command_count;
-    bool writes, may_publish, has_created, has_scripts, has_texts;
+    bool writes, may_publish, may_flush, has_created, has_scripts, has_texts;
     const RedisAccess *access;
     ObjectAccess bucket;
     ObjectCall sent;
@@ -81,7 +83,7 @@ void redis_call_add_command(RedisCall *call, const RedisCommand *command, RedisA
 typedef struct RedisQueue {
     Buf bytes;
     size_t count;
-    bool writes, may_publish, has_scripts;
+    bool writes, may_publish, may_flush, has_scripts;
 } RedisQueue;
 
 /* The command is as for redis_call_add_command, but no WATCH. The owner has checked the

@@ -10,6 +10,7 @@ enum {
     MAY_PUBLISH = 4,
     HAS_TEXTS = 8,
     MAY_WRITE = 16,
+    HAS_CLIENT = 32,
     REQUEST_END_BYTES = 18,
     ANSWER_END_BYTES = 20
 };
@@ -33,7 +34,11 @@ void request_write_multi(Buf *out, Slice watched, uint64_t count, Slice queue) {
 }
 
 void request_write_end(Buf *out, const Request *request) {
-    ASSERT(request->channel_bucket.len <= UINT8_MAX);
+    ASSERT(request->channel_bucket.len <= UINT8_MAX && request->client.len <= UINT8_MAX);
+    if (request->client.len) {
+        buf_append(out, request->client);
+        buf_append_char(out, (char)request->client.len);
+    }
     buf_append(out, request->texts);
     buf_append(out, request->channel_bucket);
     buf_append_char(out, (char)request->channel_bucket.len);
@@ -41,9 +46,10 @@ void request_write_end(Buf *out, const Request *request) {
     bytes_append_u32(out, request->value_bytes_max);
     bytes_append_u32(out, (uint32_t)request->texts.len);
     buf_append_char(
-        out, (char)((request->is_resp3 ? IS_RESP3 : 0) | (request->may_flush ? MAY_FLUSH : 0) |
-                    (request->may_publish ? MAY_PUBLISH : 0) |
-                    (request->has_texts ? HAS_TEXTS : 0) | (request->may_write ? MAY_WRITE : 0)));
+        out,
+        (char)((request->is_resp3 ? IS_RESP3 : 0) | (request->may_flush ? MAY_FLUSH : 0) |
+               (request->may_publish ? MAY_PUBLISH : 0) | (request->has_texts ? HAS_TEXTS : 0) |
+               (request->may_write ? MAY_WRITE : 0) | (request->client.len ? HAS_CLIENT : 0)));
 }
 
 /* This moves the last len bytes of *from to *out_end. */
@@ -56,15 +62,20 @@ static bool cut_end(Slice *from, size_t len, Slice *out_end) {
 }
 
 bool request_parse(Slice body, Request *out_request) {
-    Slice end, bucket, texts;
+    Slice end, bucket, texts, len, client = {0};
 
     if (!cut_end(&body, REQUEST_END_BYTES, &end) || !cut_end(&body, (uint8_t)end.ptr[0], &bucket) ||
-        !cut_end(&body, bytes_get_u32(end.ptr + 13), &texts) || !body.len)
+        !cut_end(&body, bytes_get_u32(end.ptr + 13), &texts))
         return false;
     const char flags = end.ptr[end.len - 1];
+    if ((flags & HAS_CLIENT &&
+         !(cut_end(&body, 1, &len) && cut_end(&body, (uint8_t)len.ptr[0], &client))) ||
+        !body.len)
+        return false;
     *out_request = (Request){.units = body,
                              .channel_bucket = bucket,
                              .texts = texts,
+                             .client = client,
                              .waiter = bytes_get_u64(end.ptr + 1),
                              .value_bytes_max = bytes_get_u32(end.ptr + 9),
                              .is_resp3 = flags & IS_RESP3,

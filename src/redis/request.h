@@ -1,8 +1,10 @@
 /* The bodies of a Redis call and of its answer. Servers send them to each other, and receipts store
  * answers. Numbers are packed (stream/index/packed.h) unless they have a width.
  *
- *   request:    units | texts | the bucket of its channels | u8 length of that | u64 waiter
- *               | u32 the largest value | u32 length of texts | u8 flags (request.c)
+ *   request:    units | client | texts | the bucket of its channels | u8 length of that | u64
+ * waiter | u32 the largest value | u32 length of texts | u8 flags (request.c)
+ *
+ *   client:     with its flag, from SECOND_REDIS_LEVEL on: JSON | u8 its length
  *
  *   unit:       arguments, or of a MULTI: 0 | watched (len, bytes) | count | queue (len, bytes)
  *
@@ -23,7 +25,8 @@
 
 typedef struct Request {
     Slice units, channel_bucket;
-    Slice texts; /* With has_texts, these are the scripts that the sender knows (script_call.h). */
+    Slice texts;  /* With has_texts, these are the scripts that the sender knows (script_call.h). */
+    Slice client; /* as ApiCall.client, for the log line of a FLUSHDB; may be empty */
     uint64_t waiter; /* The first unit has blocked under that id, unless it is 0. */
     uint32_t value_bytes_max;
     bool is_resp3, may_write, may_flush, may_publish, has_texts;

@@ -162,6 +162,7 @@ static void on_applied(RoundProposal *proposal) {
     for (size_t i = 0; i < round->calls.len; i++)
         object_call_end_entry(round->calls.at[i].call, true);
     reserve_on_applied(round);
+    writes_log_flushes(&round->writes, stream_of(round), round->time_ns);
     answer_calls(round);
 }
 

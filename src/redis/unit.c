@@ -382,6 +382,11 @@ bool unit_delete(Unit *unit, Slice key) {
     return true;
 }
 
+void unit_note_flush(Unit *unit, uint64_t keys) {
+    if (keys && !unit_has_failed(unit))
+        writes_note_flush(&unit->round->writes, unit->call, keys);
+}
+
 void unit_set(Unit *unit, Slice key, const Value *value) {
     if (value->expires_ms && value->expires_ms <= unit_now_ms(unit))
         (void)unit_delete(unit, key);

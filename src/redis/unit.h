@@ -46,6 +46,8 @@ bool unit_get(Unit *unit, Slice key, Value *out_value);
 void unit_set(Unit *unit, Slice key, const Value *value);
 /* False means that the key was absent. */
 bool unit_delete(Unit *unit, Slice key);
+/* A FLUSHDB has deleted so many keys, which the log will say if the unit is kept. */
+void unit_note_flush(Unit *unit, uint64_t keys);
 
 /* The error, which begins with its code, becomes the reply of the whole unit. */
 void unit_fail(Unit *unit, const char *format, ...) __attribute__((format(printf, 2, 3)));

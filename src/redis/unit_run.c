@@ -127,6 +127,8 @@ static bool delete_evicted(Unit *unit) {
 
 void unit_begin_call(Unit *unit, ApiCall *call, const Request *request, Buf *out) {
     unit->call = call;
+    if (call)
+        call->client = request->client;
     unit->request = *request;
     unit->unseen_bytes = request->units.len;
     unit->out = (RespOut){out, request->is_resp3};

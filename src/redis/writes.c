@@ -2,6 +2,7 @@
 
 #include "base/bytes.h"
 #include "redis/key_message.h"
+#include "stream/call/change_log.h"
 #include "stream/index/packed.h"
 #include "stream/index/subject_chain.h"
 #include "stream/message/messages.h"
@@ -16,6 +17,7 @@ void writes_clear(Writes *writes) {
     map_done(&writes->by_subject);
     vec_done(&writes->all);
     vec_done(&writes->of_unit);
+    vec_done(&writes->flushes);
     *writes = (Writes){.arena = writes->arena};
 }
 
@@ -77,7 +79,14 @@ void writes_put(Writes *writes, const Stream *stream, const Record *message, Dra
     writes->unit_bytes += draft->bytes;
 }
 
+void writes_note_flush(Writes *writes, const ApiCall *call, uint64_t keys) {
+    if (writes->flushes.len == writes->kept_flushes)
+        vec_push(&writes->flushes, ((Flush){call, 0}));
+    writes->flushes.at[writes->kept_flushes].keys += keys;
+}
+
 void writes_keep_unit(Writes *writes) {
+    writes->kept_flushes = writes->flushes.len;
     while (writes->of_unit.len) {
         Written *written = vec_pop(&writes->of_unit);
         mem_free(written->earlier);
@@ -102,6 +111,7 @@ static void remove_last_written(Writes *writes) {
 }
 
 void writes_drop_unit(Writes *writes) {
+    writes->flushes.len = writes->kept_flushes;
     while (writes->of_unit.len) {
         Written *written = vec_pop(&writes->of_unit);
         count_draft(writes, written->draft, -1);
@@ -202,4 +212,11 @@ void writes_append_messages(const Writes *writes, const Stream *stream, int64_t 
                                      .headers = written->draft->headers,
                                      .payload = written->draft->payload});
     }
+}
+
+void writes_log_flushes(const Writes *writes, const Stream *stream, int64_t time_ns) {
+    for (size_t i = 0; i < writes->flushes.len; i++)
+        change_log_purge(&(LoggedChange){account_name(stream->account), stream_name(stream),
+                                         time_ns, writes->flushes.at[i].call},
+                         LIT(""), writes->flushes.at[i].keys);
 }

@@ -44,11 +44,19 @@ struct Written {
     Revisions left;
 };
 
+/* A FLUSHDB of a MULTI or script, which deletes key by key. */
+typedef struct Flush {
+    const struct ApiCall *call;
+    uint64_t keys;
+} Flush;
+
 typedef struct Writes {
     Arena *arena;
     Map by_subject;     /* -> the last revision */
     VEC(Written *) all; /* in the order of their first writes */
     VEC(Written *) of_unit;
+    VEC(Flush) flushes; /* one for each unit that has any */
+    size_t kept_flushes;
     uint64_t bytes, unit_bytes; /* of the drafts */
     size_t removals;
     uint64_t puts; /* It counts the dropped ones too. */
@@ -71,6 +79,8 @@ static inline uint64_t writes_last_version(const Writes *writes) {
 
 /* This copies the message, which may borrow from the draft that it replaces. */
 void writes_put(Writes *writes, const Stream *stream, const Record *message, DraftKind kind);
+/* The current unit, which is of that call, has just deleted so many keys. */
+void writes_note_flush(Writes *writes, const struct ApiCall *call, uint64_t keys);
 void writes_keep_unit(Writes *writes);
 void writes_drop_unit(Writes *writes);
 
@@ -83,3 +93,5 @@ bool writes_unit_grows(const Writes *writes);
 void writes_append_cleared(const Writes *writes, const Stream *stream, Buf *out);
 /* This appends the payload of the round's entry. */
 void writes_append_messages(const Writes *writes, const Stream *stream, int64_t time_ns, Buf *out);
+/* The round's entry is applied. Logs each flush as a purge. */
+void writes_log_flushes(const Writes *writes, const Stream *stream, int64_t time_ns);

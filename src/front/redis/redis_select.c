@@ -1,5 +1,7 @@
 /* The selected database and the login's rights on it; SELECT and FLUSHALL. */
+#include "base/bytes.h"
 #include "bus/extensions.h"
+#include "front/client/client_logins.h"
 #include "front/redis/redis_channels.h"
 #include "proto/bucket.h"
 
@@ -80,6 +82,8 @@ static bool prepare_call(RedisConnection *connection, RespOut out) {
                       .may_write = connection->rights.flags & REDIS_WRITES,
                       .may_flush = connection->rights.flags & REDIS_FLUSHES,
                       .may_create = connection->rights.may_create};
+    const Slice host = slice_first(client_host(connection->client), REDIS_HOST_BYTES - 1);
+    bytes_keep(&(char *){connection->pipeline.access.host}, host);
     return true;
 }
 

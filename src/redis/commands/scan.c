@@ -47,6 +47,7 @@ void command_dbsize(Unit *unit, RedisArgs) {
 }
 
 void command_flushdb(Unit *unit, RedisArgs args) {
+    uint64_t keys = 0;
     KeyWalk walk;
 
     if (args.len > 2 ||
@@ -57,8 +58,9 @@ void command_flushdb(Unit *unit, RedisArgs args) {
     key_walk_init(&walk, unit, LIT("*"), (Slice){0});
     while (key_walk_has_more(&walk))
         if (key_walk_visit(&walk))
-            (void)unit_delete(unit, buf_slice(&walk.key));
+            keys += unit_delete(unit, buf_slice(&walk.key));
     key_walk_done(&walk);
+    unit_note_flush(unit, keys);
     resp_write_ok(unit_out(unit));
 }
 

@@ -181,12 +181,13 @@ static void log_purge(Stream *stream, const Record *record, const ApiCall *call,
         parts->purge_author_hash = author_hash;
     }
     change_log_purge(&(LoggedChange){account_name(stream->account), name, record->time_ns, call},
-                     filter, purged);
+                     slice_equal(filter, LIT(">")) ? LIT("") : filter, purged);
 }
 
 void stream_end_purge(Stream *stream, const Record *record, ApiCall *call, ApiError error,
                       uint64_t purged) {
-    if (!call->endpoint->on_applied && purged)
+    /* FLUSHDB is the only call of the server's own that purges a key-value bucket. */
+    if ((!call->endpoint->on_applied || stream_is_bucket(stream)) && purged)
         log_purge(stream, record, call, purged);
     answer_purge(stream, record, call, error, purged);
 }
