@@ -5,7 +5,7 @@ x-server: &server
   stop_grace_period: 1m
   read_only: true
   cap_drop: [ALL]
-  environment:
+  environment: &environment
     APP_PASSWORD: ${APP_PASSWORD:?set it in .env}
     SYS_PASSWORD: ${SYS_PASSWORD:?set it in .env}
     ROUTE_PASSWORD: ${ROUTE_PASSWORD:?set it in .env}
@@ -32,20 +32,24 @@ x-server: &server
   healthcheck:
     test: [CMD, holdwater, healthcheck, "http://127.0.0.1:8222/healthz"]
 
+# The clients of Sentinel are told REDIS_ADVERTISE. For clients in containers, write n1:6379 and so on.
 services:
   n1:
     <<: *server
     command: [-c, /etc/holdwater/cluster.conf, --name, n1]
+    environment: { <<: *environment, REDIS_ADVERTISE: "127.0.0.1:6379" }
     ports: ["127.0.0.1:4222:4222", "127.0.0.1:6379:6379", "127.0.0.1:8222:8222", "127.0.0.1:9000:9000"]
     volumes: ["./conf:/etc/holdwater:ro,z", "n1:/data", "backup:/backup", "work:/var/tmp"]
   n2:
     <<: *server
     command: [-c, /etc/holdwater/cluster.conf, --name, n2]
+    environment: { <<: *environment, REDIS_ADVERTISE: "127.0.0.1:6380" }
     ports: ["127.0.0.1:4223:4222", "127.0.0.1:6380:6379", "127.0.0.1:8223:8222", "127.0.0.1:9001:9000"]
     volumes: ["./conf:/etc/holdwater:ro,z", "n2:/data", "backup:/backup", "work:/var/tmp"]
   n3:
     <<: *server
     command: [-c, /etc/holdwater/cluster.conf, --name, n3]
+    environment: { <<: *environment, REDIS_ADVERTISE: "127.0.0.1:6381" }
     ports: ["127.0.0.1:4224:4222", "127.0.0.1:6381:6379", "127.0.0.1:8224:8222", "127.0.0.1:9002:9000"]
     volumes: ["./conf:/etc/holdwater:ro,z", "n3:/data", "backup:/backup", "work:/var/tmp"]
 

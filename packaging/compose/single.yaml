@@ -16,6 +16,8 @@ services:
       PREV_APP_PASSWORD:
       PREV_SYS_PASSWORD:
       PREV_STORE_KEY:
+      # The clients of Sentinel are told this address. For clients in containers, write holdwater:6379.
+      REDIS_ADVERTISE: "127.0.0.1:6379"
       # Created if they are missing: see "Buckets" in docs/reference/configuration.md.
       HOLDWATER_BUCKETS: |
         { name: uploads, kind: objects }

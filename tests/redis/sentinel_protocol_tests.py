@@ -11,7 +11,7 @@ from lib.cluster.levels import OWN_LEVEL, lift_pin, pin, until_level
 from lib.cluster.replicas import wipe
 from lib.cluster.rig import SYSTEM, ask
 from lib.resp.production import production
-from lib.resp.sentinel import named, until_agreed
+from lib.resp.sentinel import address_of, client_of, clients_of, lead_meta_group, master_among, master_of, meta_leader, named, until_agreed
 from lib.resp.wire import Error, Push
 from lib.s3.deployments import ACCOUNTS, PASSWORD, running
 from lib.s3.failover import with_stalls
@@ -23,29 +23,8 @@ ONLY_THE_SERVER = Error("NOPERM No permissions to access a channel (only the ser
 LAME_DUCK = f'lame_duck_grace_period: "{HANG_S}s"\nlame_duck_duration: "{2 * HANG_S}s"\n'
 
 
-def address_of(server):
-    return "127.0.0.1", server.redis_port
-
-
 def but(servers, *left_out):
     return [server for server in servers if server not in left_out]
-
-
-def client_of(servers, server, **options):
-    return servers.client(servers.members.index(server), **options)
-
-
-@contextlib.contextmanager
-def clients_of(servers, some, **options):
-    with contextlib.ExitStack() as stack:
-        yield [stack.enter_context(client_of(servers, server, **options)) for server in some]
-
-
-def master_of(servers, some=None):
-    """The one of those servers that they all name."""
-    some = list(some or servers)
-    with clients_of(servers, some) as clients:
-        return until_agreed(clients, {address_of(server): server for server in some})
 
 
 @contextlib.contextmanager
@@ -66,19 +45,6 @@ def has_heard_nothing(subscriber):
 
 def sentinels(client):
     return sorted((row[b"ip"].decode(), int(row[b"port"])) for row in client.call("SENTINEL", "SENTINELS", "mymaster"))
-
-
-def meta_leader(server):
-    return server.get("/jsz")["meta_cluster"].get("leader")
-
-
-def lead_meta_group(server):
-    def leads():
-        with server.wire(**SYSTEM) as wire:
-            wire.api("META.LEADER.STEPDOWN", {"placement": {"preferred": server.name}}, timeout=2)
-        return meta_leader(server) == server.name
-
-    until(lambda: meta_leader(server) == server.name or leads(), f"{server.name} leads the meta group")
 
 
 def is_offline_for(server, other):
@@ -161,22 +127,16 @@ def only_a_server_with_a_Redis_port_becomes_the_master(context):
 @test(servers=(3,), heavy=True)
 def each_region_has_a_master_of_its_own(context):
     with production(context.binary, west=("w1", "w2", "w3")) as cluster:
-
-        def master_among(members):
-            with contextlib.ExitStack() as stack:
-                clients = [stack.enter_context(cluster.client(member.name)) for member in members]
-                return until_agreed(clients, {(member.host, cluster.redis_port): member for member in members})
-
         east, west = list(cluster)[:3], list(cluster)[3:]
-        in_east, in_west = master_among(east), master_among(west)
+        in_east, in_west = master_among(cluster, east), master_among(cluster, west)
         in_west.kill()
-        master_among(but(west, in_west))
-        assert master_among(east) is in_east
+        master_among(cluster, but(west, in_west))
+        assert master_among(cluster, east) is in_east
 
         for member in west:  # The east is left without a majority of the meta group, and its buckets serve.
             member.kill()
         until(lambda: not meta_leader(in_east), "no meta leader")
-        assert master_among(east) is in_east
+        assert master_among(cluster, east) is in_east
 
 
 # ---- changes ----

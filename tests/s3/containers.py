@@ -4,6 +4,7 @@ Each server has its own network, processes and root folder, with this machine's 
 environment, volumes and probes are those of packaging/. Only root can change to the image's user."""
 
 import asyncio
+import contextlib
 import http.client
 import json
 import os
@@ -23,6 +24,8 @@ import yaml
 from botocore.config import Config
 from lib import processes
 from lib.network import Machine, enter_namespaces
+from lib.resp.sentinel import named
+from lib.resp.wire import Resp
 from lib.s3.deployments import SESSION
 from lib.server import HANG_S, until
 
@@ -213,6 +216,7 @@ def composed(name, variables, shell):
         mounts = dict(each.split(":")[:2] if isinstance(each, str) else (each["source"], each["target"]) for each in service["volumes"])
         env = {key: value for key, value in service["environment"].items() if value is not None}
         container = Container(host, service["command"], env, mounts.values())
+        container.published = service["ports"]
         for source in filter(os.path.isabs, mounts):
             shutil.copytree(source, container.path(mounts[source]), dirs_exist_ok=True)
         checks[container] = service["healthcheck"]["test"][1:] if "healthcheck" in service else HEALTHCHECK
@@ -229,6 +233,18 @@ def compose_with_offsite_backups():
     assert {each["Key"].split("/")[1] for each in target.list_objects_v2(Bucket="backups")["Contents"]} == {"holdwater"}
 
 
+def published_redis_port(container):
+    """Compose 1 prints "host:published:target/tcp"."""
+    ports = [each.split("/")[0].split(":") if isinstance(each, str) else (each["host_ip"], each["published"], each["target"]) for each in container.published]
+    return next((host, int(published)) for host, published, target in ports if int(target) == 6379)
+
+
+def master_of(containers):
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(Resp(6379, each.machine.address, user="app", password=SECRETS["APP_PASSWORD"])) for each in containers]
+        return until(lambda: len(masters := set(map(named, clients))) == 1 and masters.pop(), "one master")
+
+
 def compose(name):
     """The single server has a .env from before there was a STORE_KEY."""
     checks = composed(name, {key: value for key, value in SECRETS.items() if (key, name) != ("STORE_KEY", "single")}, {})
@@ -236,6 +252,7 @@ def compose(name):
     for container, check in checks.items():
         until(lambda: container.run(*check).returncode == 0, check)
     assert [container.get(f"/healthz?account=APP&stream={stream}", Authorization=f"Bearer {SECRETS['MONITOR_TOKEN']}")[0] for stream in ("OBJ_uploads", "KV_settings", "KV_other")] == [200, 200, 404]
+    assert master_of(checks) in map(published_redis_port, checks)
     line = re.search(rf"-f {name}.yaml run --rm (\S+) ([^`\n]*)", GUIDE)
     assert line[1] in ("$name", container.root.name)
     lose_and_restore({container: [line[2].replace("$name", container.root.name).split()] for container in checks})
