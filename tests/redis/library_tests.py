@@ -114,30 +114,3 @@ def libraries_see_only_a_pause_when_the_leader_is_killed(context):
             raise AssertionError(f"none of {KILLS_MAX} kills has hit the leader and caused only a short pause")
         for program, own in steps.items():
             assert [step.count or step.text for step in own] == list(range(1, len(own) + 1)), program
-
-
-@test(servers=(3,), heavy=True)
-def clients_of_Sentinel_go_on_when_their_server_is_killed_or_stopped(context):
-    programs = "python/counter.py sentinel", "javascript/counter.mjs sentinel", "go sentinel"
-    with production(context.binary) as cluster, contextlib.ExitStack() as stack:
-        members = {f"{member.host}:{cluster.redis_port}": member for member in cluster}
-        counters = [stack.enter_context(Counter(cluster, program, cluster)) for program in programs]
-
-        def server_of(counter):
-            return members[counter.until_counting()[-1].text]
-
-        for end in ("kill", "stop"):
-            waiting = counters
-            while waiting:  # One end serves all clients of that server.
-                servers = {counter: server_of(counter) for counter in waiting}
-                ended = servers[waiting[0]]
-                getattr(ended, end)()
-                assert ended not in map(server_of, counters)
-                waiting = [counter for counter in waiting if servers[counter] is not ended]
-                ended.start()
-                cluster.until_ready()
-
-        # A library may send an INCR again, but no acknowledged one is lost.
-        for counter in counters:
-            counts = [step.count for step in counter.until_counting() if step.count]
-            assert counts == sorted(set(counts)), counter.program

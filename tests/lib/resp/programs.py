@@ -1,8 +1,10 @@
 """Runs the programs in tests/redis/libraries on a RedisCluster. They find its servers in REDIS_URLS.
 
 A counter runs until it is ended, and prints a line for each step:
-"step SECONDS count NUMBER SERVER" or "step SECONDS error TEXT"."""
+"step SECONDS count NUMBER SERVER" or "step SECONDS error TEXT". If it counts with several clients, each line
+begins with the name of one and a blank."""
 
+import collections
 import contextlib
 import os
 import re
@@ -18,10 +20,12 @@ from lib.processes import Process
 from lib.server import HANG_S, until
 
 FOLDER = ROOT / "tests/redis/libraries"
-INTERPRETERS = {".py": sys.executable, ".mjs": "node", ".rb": "ruby", ".php": "php"}
+JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-cp", ROOT / ".deps/redis-java/*"]
+INTERPRETERS = {".py": [sys.executable], ".mjs": ["node"], ".rb": ["ruby"], ".php": ["php"], ".java": JAVA}
 # The libraries keep their default time limits, of a second or more, which a busy machine can exceed.
 TIMED_OUT = re.compile(r"TimeoutError|i/o timeout|timeout reached|timed out", re.IGNORECASE)
 ATTEMPTS_MAX = 4
+STEP = re.compile(r"^(?:(\S+) )?step (\S+) (?:count (\d+)|error) (.*)$", re.MULTILINE)
 
 
 def environment(cluster, members):
@@ -35,7 +39,7 @@ def command(cluster, program):
     """program: a file in FOLDER or "go", and its arguments."""
     name, *arguments = program.split()
     if name != "go":
-        return [INTERPRETERS[Path(name).suffix], FOLDER / name, *arguments]
+        return [*INTERPRETERS[Path(name).suffix], FOLDER / name, *arguments]
     binary = Path(cluster.folder, "go-libraries")
     if not binary.exists():
         subprocess.run(["go", "build", "-buildvcs=false", "-o", binary], cwd=FOLDER / "go", check=True)
@@ -71,15 +75,21 @@ class Step:
 
 
 class Counter(contextlib.AbstractContextManager):
-    """members: the servers that it is told of. Only a client of Sentinel uses more than the first."""
+    """members: the servers that it is told of. Only a client of Sentinel uses more than the first. env: more variables."""
 
-    def __init__(self, cluster, program, members):
+    def __init__(self, cluster, program, members, **env):
         self.program, self.log = program, Path(tempfile.mkdtemp(dir=cluster.folder), "log")
-        self.process = Process(command(cluster, program), self.log, env=environment(cluster, members), stdin=subprocess.DEVNULL)
+        self.read_bytes, self.read_steps = 0, collections.defaultdict(list)
+        self.process = Process(command(cluster, program), self.log, env=environment(cluster, members) | env, stdin=subprocess.DEVNULL)
 
-    def steps(self):
-        lines = re.findall(r"^step (\S+) (?:count (\d+)|error) (.*)\n", self.log.read_text(), re.MULTILINE)
-        return [Step(float(seconds), int(count) if count else None, text) for seconds, count, text in lines]
+    def steps(self, name=""):
+        with self.log.open("rb") as file:
+            file.seek(self.read_bytes)
+            lines = b"".join(file.read().rpartition(b"\n")[:2])
+        self.read_bytes += len(lines)
+        for client, seconds, count, text in STEP.findall(lines.decode(errors="replace")):
+            self.read_steps[client].append(Step(float(seconds), int(count) if count else None, text))
+        return list(self.read_steps[name])
 
     def until_counting(self):
         """Waits for five more steps in a row without an error, and returns all steps so far."""

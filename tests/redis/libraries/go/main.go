@@ -32,7 +32,7 @@ func main() {
 		servers = append(servers, must(redis.ParseURL(url)))
 	}
 	programs := map[string]func([]*redis.Options){
-		"transactions": transactions, "redsync": locks, "counter": counter, "sentinel": sentinel,
+		"transactions": transactions, "redsync": locks, "counter": counter, "failover": failover,
 	}
 	programs[os.Args[1]](servers)
 }

@@ -1,4 +1,4 @@
-// counter.mjs limiter|sentinel counts until it is ended, with the output that lib/resp/programs.py describes.
+// counter.mjs limiter counts until it is ended, with the output that lib/resp/programs.py describes.
 import { setTimeout } from "node:timers/promises";
 import { Redis } from "ioredis";
 import { RateLimiterRedis } from "rate-limiter-flexible";
@@ -9,19 +9,7 @@ function limiter() {
   return async () => `${(await limiter.consume("visitor")).consumedPoints} -`;
 }
 
-function sentinel() {
-  const servers = urls.map((url) => new URL(url));
-  const [username, password] = [servers[0].username, decodeURIComponent(servers[0].password)];
-  const client = new Redis({
-    name: "mymaster",
-    sentinels: servers.map(({ hostname, port }) => ({ host: hostname, port: Number(port) })),
-    ...{ username, password, sentinelUsername: username, sentinelPassword: password },
-    ...{ tls: {}, sentinelTLS: {}, enableTLSForSentinelMode: true },
-  });
-  return async () => `${await client.incr("ioredis")} ${/laddr=(\S+)/.exec(await client.client("INFO"))[1]}`;
-}
-
-const step = { limiter, sentinel }[process.argv[2]]();
+const step = { limiter }[process.argv[2]]();
 for (;;) {
   const began = performance.now();
   const result = await step().then(

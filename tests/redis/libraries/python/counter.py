@@ -1,11 +1,10 @@
-"""counter.py django|lock|sentinel counts until it is ended, with the output that lib/resp/programs.py describes."""
+"""counter.py django|lock counts until it is ended, with the output that lib/resp/programs.py describes."""
 
 import sys
 import time
-from urllib.parse import unquote, urlsplit
 
 import redis
-from settings import CA, URLS, configure_django
+from settings import URLS, configure_django
 
 
 def with_django():
@@ -32,14 +31,7 @@ def with_lock():
     return step
 
 
-def with_sentinel():
-    urls = [urlsplit(url) for url in URLS]
-    login = {"username": urls[0].username, "password": unquote(urls[0].password), "ssl": True, "ssl_ca_certs": CA}
-    client = redis.Sentinel([(url.hostname, url.port) for url in urls], sentinel_kwargs=login, **login).master_for("mymaster")
-    return lambda: (client.incr("redis-py"), client.client_info()["laddr"])
-
-
-step = {"django": with_django, "lock": with_lock, "sentinel": with_sentinel}[sys.argv[1]]()
+step = {"django": with_django, "lock": with_lock}[sys.argv[1]]()
 while True:
     began = time.monotonic()
     try:
