@@ -10,7 +10,7 @@ typedef struct GenerationRound {
     uint64_t link; /* of another server's request; 0: this server asks */
     uint64_t at_least, highest;
     size_t links_asked;
-    bool has_left;
+    bool has_left, skips_silent;
 } GenerationRound;
 
 typedef struct Answer {
@@ -59,7 +59,8 @@ static void raise_here(Generations *own, GenerationRound *round) {
     if (round->highest < own->current)
         round->highest = own->current;
     if (!round->link && own->links.ask)
-        round->links_asked += own->links.ask(own->links.cookie, round->at_least, round->asker);
+        round->links_asked +=
+            own->links.ask(own->links.cookie, round->at_least, round->skips_silent, round->asker);
 }
 
 static void visit(Worker *here, Mail *mail) {
@@ -93,11 +94,13 @@ static GenerationRound *begin_round(Bus *bus, uint64_t link, uint64_t at_least) 
 void generation_sync(Bus *bus, uint64_t at_least, GenerationSync *sync) {
     ASSERT_HOME(bus);
     Generations *own = &bus->generations;
+    const bool skips_silent = sync && sync->skips_silent;
 
-    if (!own->waiting)
+    if (!own->waiting || own->waiting->skips_silent != skips_silent)
         own->waiting = begin_round(bus, 0, at_least);
     else if (own->waiting->at_least < at_least)
         own->waiting->at_least = at_least;
+    own->waiting->skips_silent = skips_silent;
     if (!sync)
         return;
     sync->id = own->waiting->asker.id;

@@ -23,10 +23,11 @@ static inline uint64_t message_generation(const Message *message, const uint64_t
 /* Raises the generation of all workers of all servers that have a link. When it is done, they know
  * this worker's subscriptions, and what they had published before has arrived here. */
 typedef struct GenerationSync {
-    Link link;        /* link_init it. Listed until it is done; list_remove cancels it */
-    Timer *wake;      /* fires when it is done */
-    uint64_t highest; /* of the generations of those that have answered */
-    uint64_t id;      /* private, like the rest */
+    Link link;         /* link_init it. Listed until it is done; list_remove cancels it */
+    Timer *wake;       /* fires when it is done */
+    uint64_t highest;  /* of the generations of those that have answered */
+    bool skips_silent; /* servers whose heartbeats have ended count as having no link */
+    uint64_t id;       /* private, like the rest */
     int64_t awaited;
 } GenerationSync;
 
@@ -44,7 +45,7 @@ typedef struct GenerationAsker {
 typedef struct GenerationLinks {
     void *cookie;
     /* Asks on each link of this worker. Returns how many calls of generation_on_answer follow. */
-    size_t (*ask)(void *cookie, uint64_t at_least, GenerationAsker asker);
+    size_t (*ask)(void *cookie, uint64_t at_least, bool skips_silent, GenerationAsker asker);
     /* Ends generation_on_request, in the order of the calls. */
     void (*answer)(void *cookie, uint64_t link, uint64_t highest);
 } GenerationLinks;

@@ -70,6 +70,7 @@ typedef enum CatalogMessageType {
     CATALOG_MEMBERSHIP = 63,
     CATALOG_CHOSEN_LEADER = 70, /* leader_balance.h */
     CATALOG_REDIS_PORT = 80,    /* redis_master.c */
+    CATALOG_LINK_PROBE = 90,    /* link_probe.h */
 } CatalogMessageType;
 
 /* Bytes reserved by max_bytes, by storage. */

@@ -83,6 +83,7 @@ jetstream_sources += files(
   'meta/cluster_usage.c',
   'meta/disk_watch.c',
   'meta/bootstrap.c',
+  'meta/link_probe.c',
   'meta/link_watch.c',
   'meta/lone_member.c',
   'meta/master_choice.c',

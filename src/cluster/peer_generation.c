@@ -2,6 +2,8 @@
  * import messages from any account. */
 #include "base/bytes.h"
 #include "cluster/peer_private.h"
+#include "journal/raft/replica_status.h"
+#include "stream/call/jetstream_root.h"
 
 enum { LANE_SLOTS = CLUSTER_PEERS_MAX * CLUSTER_LANES };
 
@@ -25,12 +27,25 @@ void peer_tell_generation(PeerLane *lane, uint64_t generation) {
     send_generation(lane, FRAME_GENERATION, generation);
 }
 
-static size_t ask(void *cookie, uint64_t at_least, GenerationAsker asker) {
+static bool is_silent(const PeerLane *lane) {
+    const JetStream *js = lane->ports->home->jetstream;
+    uint64_t number;
+    void *server;
+
+    for (size_t at = 0; js && map64_next(&js->servers, &at, &number, &server);)
+        if (slice_equal(remote_server_name(server), peer_name(link_peer(lane->link))))
+            return journal_is_server_away(js->journal, (uint32_t)number);
+    return false;
+}
+
+static size_t ask(void *cookie, uint64_t at_least, bool skips_silent, GenerationAsker asker) {
     size_t asked = 0;
 
     for (size_t slot = 0; slot < LANE_SLOTS; slot++) {
         PeerLane *lane = lane_at(cookie, slot);
         if (!lane || lane->count == 0) /* it carries no account */
+            continue;
+        if (skips_silent && is_silent(lane))
             continue;
         link_ping(lane->link);
         send_generation(lane, FRAME_SYNC, at_least);

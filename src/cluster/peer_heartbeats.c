@@ -2,9 +2,11 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "catalog/meta/link_probe.h"
 #include "io/atomic_count.h"
 #include "io/clock.h"
 #include "journal/raft/replica.h"
+#include "stream/call/jetstream_root.h"
 
 /* Silence is counted in our own peer heartbeats: a server that was paused does not blame the
  * others. */
@@ -37,6 +39,8 @@ static void on_new_epoch(Worker *here, Mail *mail) {
     mem_free(mail);
     if (here->journal)
         journal_tick_soon(here->journal);
+    if (here->jetstream && here->jetstream->catalog)
+        link_probes_on_heartbeats(here->jetstream->catalog);
 }
 
 /* Any thread. */

@@ -8,6 +8,7 @@
 enum {
     STREAMS = 6,
     HAND_OVER_MS = 12 * 1000,
+    PROVEN_HAND_OVER_MS = 2500,
     EVEN_LEADERS_MS = 2000,
     DISTRUST_MS = LINK_DISTRUST_S_MIN * 1000,
 };
@@ -89,7 +90,7 @@ static void leaders_leave_a_broken_link(void) {
     create(a, 1);
     const Terms before = take_terms();
     fault_break_link(a, b);
-    links_require_service(a, b, HAND_OVER_MS);
+    links_require_service(a, b, PROVEN_HAND_OVER_MS);
     require_few_moves(before, 1);
     for (unsigned n = 0; n < world.count; n++) {
         create(n, 1 + 2 * pick(2));
@@ -123,7 +124,6 @@ static void flap(unsigned times, unsigned down_ms, unsigned up_ms) {
     }
 }
 
-/* No outage by itself is long enough to count. */
 static void leaders_leave_a_link_that_flaps_quickly_once(void) {
     begin_with_streams(3);
     healing_configure(0, EVEN_LEADERS_MS);

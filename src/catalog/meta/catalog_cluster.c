@@ -17,6 +17,7 @@
 #include "catalog/keys/s3_ports.h"
 #include "catalog/meta/cluster_history.h"
 #include "catalog/meta/cluster_level.h"
+#include "catalog/meta/link_probe.h"
 #include "catalog/meta/membership.h"
 #include "catalog/meta/reassign.h"
 #include "catalog/meta/redis_master.h"
@@ -173,6 +174,8 @@ void catalog_on_message(Catalog *catalog, Slice server, uint8_t kind, Slice body
         s3_ports_on_message(catalog, server, body);
     else if (kind == CATALOG_REDIS_PORT)
         redis_master_on_message(catalog->cluster->redis_master, server, body);
+    else if (kind == CATALOG_LINK_PROBE)
+        link_probes_on_message(catalog->cluster->link_probes, server, body);
     else if (kind == CATALOG_ASK)
         survey_on_question(catalog, server, body);
     else if (kind == CATALOG_ANSWER && body.len >= sizeof number) {
@@ -202,6 +205,7 @@ void catalog_join_cluster(Catalog *catalog) {
     cluster->restore_points = restore_points_new(catalog);
     cluster->history = cluster_history_new(catalog);
     cluster->redis_master = redis_master_new(catalog);
+    cluster->link_probes = link_probes_new(catalog);
     catalog->cluster = cluster;
     for (unsigned i = 0; i < home->count && journal_is_restoring(home->journal); i++)
         home->all[i]->jetstream->restored_ns = clock_wall_ns();
@@ -235,6 +239,7 @@ void catalog_leave_cluster(Catalog *catalog) {
     for (size_t i = 0; i < cluster->count; i++)
         neighbour_done(&cluster->all[i]);
     buf_done(&cluster->trouble);
+    link_probes_free(cluster->link_probes);
     link_watch_done(&cluster->links);
     mem_free(cluster);
     catalog->cluster = NULL;

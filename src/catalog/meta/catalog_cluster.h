@@ -39,6 +39,7 @@ struct CatalogCluster {
     uint64_t store;
     OwnDisk disk;
     LinkWatch links;
+    struct LinkProbes *link_probes;
     SizeReports sizes;
     uint64_t
         single_id; /* JetStreamIdentity.id of a single server, and of the cluster it bootstraps */

@@ -42,6 +42,10 @@ static bool are_both_heard_by_a_third(LinkReports reports, uint32_t one, uint32_
     return false;
 }
 
+static bool is_missing(LinkReports reports, uint32_t one, uint32_t other) {
+    return is_either_unheard(reports, one, other) && are_both_heard_by_a_third(reports, one, other);
+}
+
 /* Whether a third server, in the cluster of end, has a link to other. */
 static bool does_a_neighbour_reach(LinkReports reports, uint32_t end, uint32_t other) {
     const Slice cluster = report_of(reports, end).cluster, by_other = heard_by(reports, other);
@@ -57,9 +61,9 @@ static bool does_a_neighbour_reach(LinkReports reports, uint32_t end, uint32_t o
 /* ---- the links ---- */
 
 /* Returns NULL if that link has not been missing. */
-static const WatchedLink *find(const LinkWatch *watch, uint32_t one, uint32_t other) {
+static WatchedLink *find(const LinkWatch *watch, uint32_t one, uint32_t other) {
     for (size_t i = 0; i < watch->links.len; i++) {
-        const WatchedLink *link = &watch->links.at[i];
+        WatchedLink *link = &watch->links.at[i];
         if ((link->one == one && link->other == other) ||
             (link->one == other && link->other == one))
             return link;
@@ -80,8 +84,7 @@ static void add_missing_links(LinkWatch *watch, LinkReports reports) {
     for (size_t i = 0; i < reports.count; i++)
         for (size_t k = 0; k < i; k++) {
             const uint32_t one = reports.at[i].server, other = reports.at[k].server;
-            if (is_either_unheard(reports, one, other) &&
-                are_both_heard_by_a_third(reports, one, other) && !find(watch, one, other))
+            if (is_missing(reports, one, other) && !find(watch, one, other))
                 vec_push(
                     &watch->links,
                     ((WatchedLink){.one = one, .other = other, .distrust_s = LINK_DISTRUST_S_MIN}));
@@ -100,7 +103,7 @@ static void note_broken(WatchedLink *link, uint64_t now_s) {
 static void judge(WatchedLink *link, LinkReports reports, uint64_t now_s) {
     const bool is_unheard = is_either_unheard(reports, link->one, link->other);
 
-    link->is_missing = is_unheard && are_both_heard_by_a_third(reports, link->one, link->other);
+    link->is_missing = is_missing(reports, link->one, link->other);
     if (link->is_missing)
         link->doubt = link->doubt + DOUBT_PER_S < DOUBT_MAX ? link->doubt + DOUBT_PER_S : DOUBT_MAX;
     else
@@ -122,6 +125,18 @@ void link_watch_tick(LinkWatch *watch, LinkReports reports) {
             (link->broken_s == 0 || watch->now_s >= link->broken_s + LINK_DISTRUST_S_MAX))
             vec_remove_unordered(&watch->links, i);
     }
+}
+
+/* A successor's link that has gone missing since the last tick must count too. */
+void link_watch_note_proof(LinkWatch *watch, LinkReports reports, uint32_t one, uint32_t other) {
+    add_missing_links(watch, reports);
+    for (WatchedLink *link = watch->links.at; link < watch->links.at + watch->links.len; link++)
+        link->is_missing = is_missing(reports, link->one, link->other);
+    WatchedLink *proven = find(watch, one, other);
+    if (!proven || !proven->is_missing)
+        return;
+    proven->doubt = DOUBT_MAX;
+    judge(proven, reports, watch->now_s);
 }
 
 void link_watch_done(LinkWatch *watch) {

@@ -4,7 +4,8 @@
  * Each server tells the others once a second whom it hears. A link is missing if one of its ends
  * does not hear the other, while a third server hears both. So a dead server has no missing link.
  * Servers notice a death or a start a few seconds apart, and a link counts as broken only when it
- * has been missing for longer than that. A link that comes and goes adds up its outages.
+ * has been missing for longer than that. A link that comes and goes adds up its outages. A
+ * proof that both ends live (link_probe.h) ends the wait.
  *
  * A link that works again is not trusted at once. If it then breaks anew, the next wait is twice as
  * long as the link has worked. The watch is pure, and counts time in its own ticks. */
@@ -52,6 +53,8 @@ typedef struct LinkWatch {
 
 /* Call it once a second. It takes O(servers³). */
 void link_watch_tick(LinkWatch *watch, LinkReports reports);
+/* That link is broken now, if the reports say that it is missing. */
+void link_watch_note_proof(LinkWatch *watch, LinkReports reports, uint32_t one, uint32_t other);
 void link_watch_done(LinkWatch *watch);
 
 bool link_watch_is_broken(const LinkWatch *watch, uint32_t one, uint32_t other);

@@ -7,6 +7,7 @@
 #include "catalog/catalog_private.h"
 #include "catalog/health/server_summary.h"
 #include "catalog/meta/catalog_cluster.h"
+#include "catalog/meta/link_probe.h"
 #include "catalog/meta/step_down.h"
 #include "journal/raft/replica.h"
 #include "journal/store_memory.h"
@@ -213,9 +214,11 @@ static LinkReports list_link_reports(const Catalog *catalog) {
 
     for (size_t i = 0; count < META_REPLICAS_MAX && (member = members_at(catalog->members, i)); i++)
         if (!member_is_gone(member))
-            reports[count++] = (LinkReport){member->server->number,
-                                            server_summary_heard_by(catalog, member_name(member)),
-                                            member_cluster(member)};
+            reports[count++] = (LinkReport){
+                member->server->number,
+                link_probes_correct(catalog->cluster->link_probes, member->server->number,
+                                    server_summary_heard_by(catalog, member_name(member))),
+                member_cluster(member)};
     return (LinkReports){reports, count};
 }
 
@@ -235,13 +238,13 @@ static void leave_broken_link(const Catalog *catalog, LinkReports reports) {
     }
 }
 
-static void watch_links(const Catalog *catalog) {
-    const uint32_t own = members_own_number(catalog->members);
-    const LinkState before = catalog_links_of(catalog, own);
-    const LinkReports reports = list_link_reports(catalog);
+static LinkState own_links(const Catalog *catalog) {
+    return catalog_links_of(catalog, members_own_number(catalog->members));
+}
 
-    link_watch_tick(&catalog->cluster->links, reports);
-    const LinkState now = catalog_links_of(catalog, own);
+static void follow_links(const Catalog *catalog, LinkReports reports, LinkState before) {
+    const LinkState now = own_links(catalog);
+
     if (now == LINK_BROKEN && before == LINK_GOOD)
         LOG_WARNING("the link to another server is broken: this server hands over its leaderships",
                     "next=\"no data is lost; `holdwater status` names the link, repair it\"");
@@ -249,6 +252,23 @@ static void watch_links(const Catalog *catalog) {
         LOG_INFO("the links to the other servers have stayed up:", "leaderships may return");
     if (catalog->cluster->links.links.len) /* The meta leader may leave a whole region. */
         leave_broken_link(catalog, reports);
+}
+
+static void watch_links(const Catalog *catalog) {
+    const LinkState before = own_links(catalog);
+    const LinkReports reports = list_link_reports(catalog);
+
+    link_watch_tick(&catalog->cluster->links, reports);
+    follow_links(catalog, reports, before);
+}
+
+void unfit_note_broken_link(const Catalog *catalog, uint32_t one, uint32_t other) {
+    if (link_watch_is_broken(&catalog->cluster->links, one, other))
+        return;
+    const LinkState before = own_links(catalog);
+    const LinkReports reports = list_link_reports(catalog);
+    link_watch_note_proof(&catalog->cluster->links, reports, one, other);
+    follow_links(catalog, reports, before);
 }
 
 void unfit_tick(Catalog *catalog, OwnDisk *disk) {
@@ -261,6 +281,7 @@ void unfit_tick(Catalog *catalog, OwnDisk *disk) {
                                                is_evacuated(catalog));
     note_room(js);
     watch_disk(catalog, disk);
+    link_probes_on_heartbeats(catalog); /* of new members */
     watch_links(catalog);
     bool refuses_writes = journal_health(js->journal) != OK;
     bool delays_writes = disk->watch.state == DISK_SLOW || disk_is_hanging(&disk->watch);

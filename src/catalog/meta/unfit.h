@@ -27,5 +27,8 @@ bool unfit_has_failed_disk(const Catalog *catalog, const OwnDisk *disk);
 /* On a worker whose JetStream.cut_off has changed. O(streams). */
 void unfit_note_reluctance(JetStream *js);
 
+/* A probe has proven it (link_probe.h). On the catalog's worker. */
+void unfit_note_broken_link(const Catalog *catalog, uint32_t one, uint32_t other);
+
 /* Each second, on the catalog's worker. */
 void unfit_tick(Catalog *catalog, OwnDisk *disk);

@@ -84,6 +84,9 @@ static bool is_overdue(const Handoff *handoff) {
 
 static void begin_sync(Handoff *handoff, HandoffState state) {
     enter(handoff, state, SYNC_MS, SYNC_ROUND_TRIPS);
+    /* The successor has just waited for such a server, or only the leader's link to it is broken.
+     */
+    handoff->sync.skips_silent = state == HANDOFF_RAISING;
     generation_sync(handoff->stream->js->home->bus, handoff->generation, &handoff->sync);
 }
 
