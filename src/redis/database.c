@@ -187,7 +187,7 @@ static const BucketKind DATABASES = {LIT("Redis"), REDIS_LEVEL, bucket_kv_stream
 const ObjectVerb REDIS_READ_VERB = {LIT("redis.read"), VERB_READS, begin_read,
                                     .buckets = &DATABASES},
                  REDIS_WRITE_VERB = {LIT("redis.write"), VERB_COMMITS, begin_write,
-                                     .buckets = &DATABASES},
+                                     .buckets = &DATABASES, .uses_slots = true},
                  REDIS_WAIT_VERB = {LIT("redis.wait"), VERB_READS, waiters_run_wait,
                                     .buckets = &DATABASES},
                  REDIS_LEAVE_VERB = {LIT("redis.leave"), VERB_READS, waiters_run_leave,

@@ -1,14 +1,18 @@
 #include "cluster_redis_clients.h"
 
+#include <stdlib.h>
+
 #include "cluster_redis_calls.h"
 #include "cluster_redis_keys.h"
 
 enum { UNITS_MAX = 8, OPEN_MAX = 6 };
+constexpr int ECHO_BYTES = 70'000; /* too many for a receipt */
 
 /* It has the uses of one command or MULTI, in the order of the words of its reply. */
 typedef struct Step {
     KeyUse *uses[DATABASE_KEYS];
     unsigned count;
+    bool has_echo; /* of its first token, as the last word */
 } Step;
 
 typedef struct Connection {
@@ -69,6 +73,9 @@ static void note_reply(Connection *connection, const Step *step, const char *rep
         if (use->key == KEY_RIGHT && use->found != step->uses[i - 1]->found)
             seed_fail("u%u finds half of a transaction", use->token);
     }
+    if (step->has_echo &&
+        (rest.len != ECHO_BYTES || strtoul(rest.ptr, NULL, 10) != step->uses[0]->token))
+        seed_fail("u%u gets a wrong echo", step->uses[0]->token);
 }
 
 /* An only replica serves reads after a failed sync, whose entry the next start may find. */
@@ -166,6 +173,13 @@ static void add_two_keys(Connection *connection) {
     }
 }
 
+static void add_large_reply(Connection *connection, Key key) {
+    begin_unit(connection, key == KEY_COUNTER ? "MULTI|INCR" : "MULTI|GETDEL");
+    const KeyUse *use = add_key(connection, key, key == KEY_COUNTER ? ACTION_ADD : ACTION_TAKE);
+    buf_printf(&connection->commands, "|ECHO %0*u|EXEC", ECHO_BYTES, use->token);
+    connection->steps[connection->step_count - 1].has_echo = true;
+}
+
 static void add_any_unit(Connection *connection, bool may_flush) {
     const unsigned what = pick(100);
     const Key any = pick(KEY_LEFT), with_token = pick(KEY_COUNTER);
@@ -190,6 +204,8 @@ static void add_any_unit(Connection *connection, bool may_flush) {
         begin_unit(connection, "FLUSHDB");
         for (Key key = 0; key < DATABASE_KEYS; key++)
             (void)add_use(connection, key, ACTION_PURGE);
+    } else if (what >= 96) {
+        add_large_reply(connection, pick(2) ? KEY_COUNTER : any);
     } else {
         add_two_keys(connection);
     }

@@ -1,24 +1,36 @@
 /* The mutations of cluster_mutants.h that concern the rounds of a Redis database. */
 #include "cluster_mutants.h"
 #include "journal/queued_pause.h"
-#include "object/object_call.h"
+#include "object/answer_ahead.h"
+#include "object/object_fence.h"
 #include "stream/write/batch/round_entry.h"
+#include "stream/write/object/slot_receipts.h"
 
-WRAP(write_receipts_search);
-const WriteReceipt *mutant_write_receipts_search(const Stream *stream, WriteId id, uint64_t from) {
-    return cluster_mutation == IGNORE_RECEIPTS ? NULL
-                                               : real_write_receipts_search(stream, id, from);
+WRAP(slot_receipts_find);
+const SlotReceipt *mutant_slot_receipts_find(const Stream *stream, uint64_t slot) {
+    return cluster_mutation == IGNORE_RECEIPTS ? NULL : real_slot_receipts_find(stream, slot);
 }
 
-WRAP(write_receipts_first);
-uint64_t mutant_write_receipts_first(const Stream *stream) {
-    return cluster_mutation == MISS_DROPPED_RECEIPTS ? 0 : real_write_receipts_first(stream);
+WRAP(slot_receipts_first);
+uint64_t mutant_slot_receipts_first(const Stream *stream) {
+    return cluster_mutation == MISS_DROPPED_RECEIPTS ? 0 : real_slot_receipts_first(stream);
 }
 
-WRAP(write_receipts_load_replies);
-Status mutant_write_receipts_load_replies(Stream *stream, Slice bytes) {
-    return cluster_mutation == LOAD_NO_REPLIES ? OK
-                                               : real_write_receipts_load_replies(stream, bytes);
+WRAP(slot_receipts_load);
+Status mutant_slot_receipts_load(Stream *stream, Slice bytes) {
+    return cluster_mutation == LOAD_NO_RECEIPTS ? OK : real_slot_receipts_load(stream, bytes);
+}
+
+WRAP(answer_ahead_send);
+bool mutant_answer_ahead_send(ObjectCall *sent, ApiCall *call, Slice stand_in, Slice answer) {
+    return real_answer_ahead_send(sent, call, stand_in, answer) ||
+           cluster_mutation == PROPOSE_BEFORE_THE_ANSWER_ARRIVES;
+}
+
+WRAP(fence_note_arrival);
+void mutant_fence_note_arrival(const OpenCall *open, Stream *stream) {
+    if (cluster_mutation != RUN_OVERTAKEN_ATTEMPTS)
+        real_fence_note_arrival(open, stream);
 }
 
 WRAP(object_call_has_expired);

@@ -8,7 +8,7 @@
 #include "cluster_redis_rivals.h"
 #include "cluster_stage.h"
 #include "cluster_transfers.h"
-#include "stream/write/object/write_receipts.h"
+#include "stream/write/object/slot_receipts.h"
 
 enum { NEAR_MS = 6, FENCE_MS = 4000, SLOW_DISK_MS = 40 };
 
@@ -119,39 +119,100 @@ static const char *set_large(const char *key, size_t bytes) {
 
 /* ---- receipts ---- */
 
+/* The value of the key "job". A large one does not fit into a receipt. */
+static Buf job;
+
+static void set_job(size_t bytes) {
+    const char *command = set_large("job", bytes);
+
+    buf_clear(&job);
+    buf_printf(&job, "%s", command + strlen("SET job "));
+    ask(c, command, "OK");
+}
+
+static void begin_with_job(bool is_large) {
+    begin_roles();
+    set_job(is_large ? 70 * 1024 + pick(30 * 1024) : 1);
+}
+
+static const Pipeline *take_job(void) {
+    return pipeline_send(c, "INCR n|MULTI|APPEND list x|SET k v GET|EXEC|GETDEL job");
+}
+
+static void expect_job(const Pipeline *taker) {
+    Buf replies = {0};
+
+    buf_printf(&replies, "2|1 nil|%s", buf_text(&job));
+    pipeline_expect(taker, buf_text(&replies));
+    buf_done(&replies);
+}
+
 /* The call is committed, and its answer is lost. C is paused, so that it cannot repeat it yet.
  * Another client has then made n 3. */
-static const Pipeline *commit_unheard(const char *commands) {
-    const uint64_t before = server_stream(a, book->name)->state.last_seq;
+static const Pipeline *commit_unheard(void) {
+    const JournalGroup *group = &server_stream(a, book->name)->group;
+    const uint64_t before = group->index_last;
+    const Pipeline *unheard = take_job();
 
-    link_sim_cut(a, c, true);
-    const Pipeline *unheard = pipeline_send(c, commands);
-    for (unsigned ms = 0; server_stream(a, book->name)->state.last_seq == before; ms++) {
+    for (unsigned ms = 0; group->index_last == before; ms++) {
         if (ms == SETTLE_MS)
-            seed_fail("the call is not committed");
+            seed_fail("the call is not proposed");
         world_step(1);
     }
+    link_sim_cut(a, c, true);
     world.servers[c].is_paused = true;
     ask(b, "INCR n", "3");
     link_sim_break(a, c);
+    if (unheard->state != PIPELINE_OPEN)
+        seed_fail("the answer is not lost");
     return unheard;
 }
 
-#define WRITES  "INCR n|MULTI|APPEND list x|SET k v GET|EXEC|GETDEL k"
-#define REPLIES "2|1 nil|v"
-
-static void leader_dies_before_its_answer(void) {
-    begin_roles();
-    const Pipeline *unheard = commit_unheard(WRITES);
+static void kill_leader_and_expect_job(const Pipeline *unheard) {
     server_end(a, (ServerEnd)pick(3));
     fault_heal(c);
-    pipeline_expect(unheard, REPLIES);
+    expect_job(unheard);
+    finish_with("3");
+}
+
+static void leader_dies_before_its_answer(void) {
+    begin_with_job(false);
+    kill_leader_and_expect_job(commit_unheard());
+}
+
+static void leader_dies_before_its_large_answer(void) {
+    begin_with_job(true);
+    kill_leader_and_expect_job(commit_unheard());
+}
+
+/* Each next leader stands still before it has answered the repeat. */
+static void large_reply_outlasts_more_failovers(void) {
+    begin_with_job(true);
+    const Pipeline *unheard = commit_unheard();
+    restart(a, END_KILL);
+    for (unsigned i = 0; i < 2; i++) {
+        world_run(ELECTIONS_MS);
+        const unsigned leader = watch_leader_of(book);
+        for (unsigned lane = 0; lane < CLUSTER_LANES; lane++)
+            link_sim_slow_lane(leader, c, lane, true);
+        fault_heal(c);
+        world_run(RETRY_MS * 10);
+        world.servers[c].is_paused = true;
+        restart(leader, END_KILL);
+        for (unsigned lane = 0; lane < CLUSTER_LANES; lane++)
+            link_sim_slow_lane(leader, c, lane, false);
+        if (unheard->state != PIPELINE_OPEN)
+            seed_fail("the repeat has ended");
+    }
+    world_run(ELECTIONS_MS);
+    fault_heal_all();
+    expect_job(unheard);
     finish_with("3");
 }
 
 static void receipt_is_in_a_checkpoint(void) {
-    begin_roles();
-    const Pipeline *unheard = commit_unheard(WRITES);
+    begin_with_job(pick(2));
+    const Pipeline *unheard = commit_unheard();
     world_run(FAILOVER_MS);
     for (unsigned n = 0; n < world.count; n++)
         if (n != c) {
@@ -160,16 +221,16 @@ static void receipt_is_in_a_checkpoint(void) {
         }
     world_run(SETTLE_MS);
     fault_heal_all();
-    pipeline_expect(unheard, REPLIES);
+    expect_job(unheard);
     finish_with("3");
 }
 
 /* In the end no replica has seen the round's entry. The side bucket would not outlast that without
  * C. */
 static void receipt_is_in_a_snapshot(void) {
-    begin_roles();
+    begin_with_job(pick(2));
     must(client_ask(a, book, "$JS.API.STREAM.DELETE." SIDE_STREAM, ""), "a deletion");
-    const Pipeline *unheard = commit_unheard(WRITES);
+    const Pipeline *unheard = commit_unheard();
     world_run(ELECTIONS_MS); /* C must count as offline, or it could be given a replica. */
     for (unsigned n = 0; n < world.count; n++)
         if (server_stream(n, book->name)) {
@@ -179,43 +240,57 @@ static void receipt_is_in_a_snapshot(void) {
             world_run(SETTLE_MS);
         }
     fault_heal_all();
-    pipeline_expect(unheard, REPLIES);
+    expect_job(unheard);
     finish_with("3");
 }
 
-static void expect_unknown_outcome(const Pipeline *unheard) {
+static void receipt_is_dropped_for_its_age(void) {
+    begin_with_job(false);
+    const Pipeline *unheard = commit_unheard();
+    for (unsigned n = 0; n < world.count; n++)
+        fault_set_clock(n, 2 * WRITE_RECEIPT_AGE_S_MAX);
+    world_run(SETTLE_MS);
+    ask(b, "INCR other", "1");
     server_end(a, END_KILL);
     fault_heal(c);
     pipeline_expect_loss(unheard);
     finish_with("3");
 }
 
-static void receipt_is_dropped_for_its_age(void) {
-    begin_roles();
-    const Pipeline *unheard = commit_unheard(WRITES);
-    for (unsigned n = 0; n < world.count; n++)
-        fault_set_clock(n, 2 * WRITE_RECEIPT_AGE_S_MAX);
-    world_run(SETTLE_MS);
-    ask(b, "INCR other", "1");
-    expect_unknown_outcome(unheard);
-}
+/* The newer calls are open together, so each has a slot of its own. */
+static void receipt_outlasts_newer_ones(void) {
+    enum { REPLY_BYTES = 40 * 1024, CALLS = 120 };
+    const Pipeline *calls[CALLS];
 
-static void receipt_is_dropped_for_newer_ones(void) {
-    enum { REPLY_BYTES = 60 * 1024, CALLS = 75 };
-
-    begin_roles();
+    begin_with_job(pick(2));
     ask(a, set_large("large", REPLY_BYTES), "OK");
-    const Pipeline *unheard = commit_unheard(WRITES);
+    const Pipeline *unheard = commit_unheard();
     for (unsigned i = 0; i < CALLS; i++)
-        if (pipeline_wait(pipeline_send(b, "GET large|INCR other")) != PIPELINE_ANSWERED)
+        calls[i] = pipeline_send(b, "GET large|INCR other");
+    for (unsigned i = 0; i < CALLS; i++)
+        if (pipeline_wait(calls[i]) != PIPELINE_ANSWERED ||
+            strlen(calls[i]->replies.at[0]) != REPLY_BYTES)
             seed_fail("a call with a large reply is lost");
-    expect_unknown_outcome(unheard);
+    if (slot_receipts_reply_bytes(server_stream(a, book->name)) > WRITE_REPLIES_BYTES_MAX / 2)
+        seed_fail("large replies take the room of small ones");
+    kill_leader_and_expect_job(unheard);
 }
 
-static void reply_is_too_large_for_a_receipt(void) {
-    begin_roles();
-    ask(a, set_large("large", 70 * 1024), "OK");
-    expect_unknown_outcome(commit_unheard("MULTI|INCR n|GET large|EXEC"));
+/* The job stays in the bucket meanwhile, and other writes wait for about a second. */
+static void large_reply_does_not_reach_its_sender(void) {
+    begin_with_job(true);
+    link_sim_cut(a, c, true);
+    const Pipeline *unheard = take_job();
+    world_run(RETRY_MS);
+    world.servers[c].is_paused = true;
+    const uint64_t began_ms = world.now_ms;
+    ask(b, "INCR other|EXISTS job", "1|1");
+    if (world.now_ms > began_ms + 1300)
+        seed_fail("another write has waited for %" PRIu64 " ms", world.now_ms - began_ms);
+    server_end(a, END_KILL);
+    fault_heal(c);
+    expect_job(unheard);
+    finish_with("2");
 }
 
 /* The next start may find the entry, although it has left no receipt. The call may be refused only
@@ -236,6 +311,64 @@ static void only_replica_fails_to_sync_a_round(void) {
     server_end(a, END_KILL);
     if (is_refused)
         finish_with("1");
+}
+
+/* ---- broken links ---- */
+
+static void require_short_stall(uint64_t began_ms) {
+    if (world.now_ms > began_ms + 2500)
+        seed_fail("calls have stalled for %" PRIu64 " ms", world.now_ms - began_ms);
+}
+
+/* The link breaks at any moment of a call, and stays broken while leaders move. */
+static void use_beside_broken_link(void) {
+    const Pipeline *taker = take_job();
+    char count[16];
+
+    world_run(pick(8 * NEAR_MS));
+    uint64_t began_ms = world.now_ms;
+    if (book->replicas > 1)
+        fault_break_link(a, c);
+    else if (pick(2))
+        link_sim_close(a, c);
+    else
+        for (unsigned way = 0; way < 2; way++)
+            link_sim_cut(way ? a : c, way ? c : a, true);
+    expect_job(taker);
+    for (unsigned i = 3; i < 15; i++) {
+        (void)snprintf(count, sizeof count, "%u", i);
+        ask(c, "INCR n", count);
+        ask(c, "GET n", count);
+        require_short_stall(began_ms);
+        world_run(pick(1000));
+        began_ms = world.now_ms;
+    }
+    ask(c, "MULTI|DEL list k|SET n 1|EXEC", "2 OK");
+    set_job(100 * 1024);
+    expect_job(take_job());
+    finish_with("2");
+}
+
+static void calls_follow_a_leader_that_leaves_a_broken_link(void) {
+    begin_with_job(pick(2));
+    if (pick(2))
+        c = b;
+    use_beside_broken_link();
+}
+
+static void calls_take_a_detour_to_an_only_replica(void) {
+    world.has_large_payloads = true;
+    for (unsigned n = 0; n < SERVERS_MAX; n++)
+        fault_move_away(n, NEAR_MS);
+    world_begin(3 + 2 * pick(2));
+    watch_until_settled(SETTLE_MS);
+    book = database_create(1, 1);
+    watch_until_settled(SETTLE_MS);
+    a = watch_leader_of(book);
+    c = (a + 1) % world.count;
+    ask(c, "INCR n", "1");
+    set_job(pick(2) ? 100 * 1024 : 1);
+    use_beside_broken_link();
 }
 
 /* ---- changes of the leader ---- */
@@ -398,6 +531,24 @@ static void fence_expires_in_the_queue(void) {
     finish_with("1");
 }
 
+/* The first attempt still waits at the leader when its link has closed and the repeat arrives. */
+static void repeat_meets_its_lost_attempt(void) {
+    begin_roles();
+    Stream *led = server_stream(a, book->name);
+    journal_pause(led->js->journal, &led->group, stay_paused, NULL);
+    const Pipeline *repeated = pipeline_send(c, "INCR n");
+    world_run(RETRY_MS);
+    const uint64_t began_ms = world.now_ms;
+    link_sim_break(a, c);
+    world_run(FAILOVER_MS / 2);
+    machine_enter(a);
+    journal_resume(led->js->journal, &led->group);
+    world.servers[a].due = UINT32_MAX;
+    pipeline_expect(repeated, "2");
+    require_short_stall(began_ms);
+    finish_with("2");
+}
+
 /* ---- the bucket ---- */
 
 static void database_is_deleted_during_a_round(void) {
@@ -478,7 +629,9 @@ static void fill_and_drain_disks(void) {
     /* A log may refuse the first write after its volume has shrunk. */
     (void)pipeline_wait(pipeline_send(c, set_large("first", VALUE_BYTES)));
     world_run(FAILOVER_MS);
+    set_job(2 * VALUE_BYTES);
     fill_and_drain(VALUE_BYTES);
+    ask(c, "GETDEL job", buf_text(&job));
     ask(b, "FLUSHDB|GET n", "OK|nil");
     fault_heal_all();
 }
@@ -504,11 +657,15 @@ const ClusterScenario cluster_redis_scenarios[] = {
     {"rounds_meet_anything", cluster_run_with_redis},
     SCENARIO(rounds_on_a_single_server),
     SCENARIO(leader_dies_before_its_answer),
+    SCENARIO(leader_dies_before_its_large_answer),
+    SCENARIO(large_reply_outlasts_more_failovers),
     SCENARIO(receipt_is_in_a_checkpoint),
     SCENARIO(receipt_is_in_a_snapshot),
     SCENARIO(receipt_is_dropped_for_its_age),
-    SCENARIO(receipt_is_dropped_for_newer_ones),
-    SCENARIO(reply_is_too_large_for_a_receipt),
+    SCENARIO(receipt_outlasts_newer_ones),
+    SCENARIO(large_reply_does_not_reach_its_sender),
+    SCENARIO(calls_follow_a_leader_that_leaves_a_broken_link),
+    SCENARIO(calls_take_a_detour_to_an_only_replica),
     SCENARIO(step_down_meets_a_round),
     SCENARIO(long_pipelines_lose_their_leader),
     SCENARIO(deposed_leader_is_asked_for_a_key),
@@ -516,6 +673,7 @@ const ClusterScenario cluster_redis_scenarios[] = {
     SCENARIO(round_waits_for_a_held_transaction),
     SCENARIO(question_passes_a_running_round),
     SCENARIO(fence_expires_in_the_queue),
+    SCENARIO(repeat_meets_its_lost_attempt),
     SCENARIO(database_is_deleted_during_a_round),
     SCENARIO(first_writes_create_the_database),
     SCENARIO(database_fills_its_bucket),

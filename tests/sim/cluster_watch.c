@@ -18,7 +18,7 @@
 #include "stream/consumer/consumer.h"
 #include "stream/lifecycle/stream_assignment.h"
 #include "stream/write/handoff.h"
-#include "stream/write/object/write_receipts.h"
+#include "stream/write/object/slot_receipts.h"
 
 enum { LOOK_MS = 200, FOLLOW_MS = 15 * 1000, SPREAD_MS = 60 * 1000 };
 
@@ -70,6 +70,7 @@ static uint64_t digest_messages(const Stream *stream) {
     msg_scan_up(&scan, stream->index, 0);
     for (const MsgSlot *slot; (slot = msg_scan_next_up(&scan, &seq)) != NULL;)
         sum = mix(sum + seq, (uint64_t)slot->time_ns);
+    sum = mix(mix(sum, slot_receipts_first(stream)), slot_receipts_end(stream));
     return mix(mix(sum, write_receipts_first(stream)), write_receipts_end(stream));
 }
 

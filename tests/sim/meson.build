@@ -108,7 +108,7 @@ if has_clusters
   mutated_calls += ['bus_publish', 'consumer_limits_deliveries', 'consumer_reset', 'delivery_send']
   mutated_calls += ['bucket_change_refuse_outdated', 'object_chunks_release', 'object_commit']
   mutated_calls += ['chunk_sweep_release', 'stream_is_cut_off_read_replica', 'sequence_jump_is_wanted']
-  mutated_calls += ['write_receipts_first', 'write_receipts_load_replies', 'write_receipts_search', 'object_call_has_expired']
+  mutated_calls += ['slot_receipts_find', 'slot_receipts_first', 'slot_receipts_load', 'object_call_has_expired', 'answer_ahead_send', 'fence_note_arrival']
   mutated_calls += ['journal_queue_pause', 'round_entry_apply', 'round_entry_propose']
   cluster_sim_test = executable(
     'cluster_sim_test',

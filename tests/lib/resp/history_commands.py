@@ -10,17 +10,22 @@ TYPES = ("list", "hash", "set", "zset", "stream")
 NAMES = 12
 # In a history, MARK stands for PADDING. Four elements with it make a collection a tree.
 MARK, PADDING = "~", "~" * 1100
+# A reply with this one is too large for a receipt.
+HUGE_MARK, HUGE_PADDING = "=", "=" * 70_000
 KINDS = [kind for large in (MARK, "") for each in TYPES for kind in (("string", ""), (each, large))]
 
 
 def padded(commands):
-    return [[word.replace(MARK, PADDING) for word in words] for words in commands]
+    return [
+        [word.replace(MARK, PADDING).replace(HUGE_MARK, HUGE_PADDING) for word in words]
+        for words in commands
+    ]
 
 
 def unpadded(reply):
     return re.sub(
-        rf"\$\d+\r\n(\w+){PADDING}\r\n",
-        lambda found: f"${len(found[1]) + 1}\r\n{found[1]}{MARK}\r\n",
+        rf"\$\d+\r\n(\w+)({MARK}{{{len(PADDING)}}}|{HUGE_MARK}{{{len(HUGE_PADDING)}}})\r\n",
+        lambda found: f"${len(found[1]) + 1}\r\n{found[1]}{found[2][0]}\r\n",
         reply,
     )
 
@@ -58,10 +63,15 @@ class KeyPair:
                     ["DEL", key],
                 ]
             case "list":
-                return [["RPUSH", key, value]] * 4 + [
-                    ["LPOP", key],
-                    ["LMOVE", key, other, "LEFT", "RIGHT"],
-                ] * 2
+                return (
+                    [["RPUSH", key, value]] * 3
+                    + [["RPUSH", key, value.replace(MARK, HUGE_MARK)]]
+                    + [
+                        ["LPOP", key],
+                        ["LMOVE", key, other, "LEFT", "RIGHT"],
+                    ]
+                    * 2
+                )
             case "hash":
                 return [["HSET", key, name, value]] * 5 + [["HDEL", key, name]] * 2
             case "set":
@@ -84,11 +94,13 @@ class KeyPair:
             case "command":
                 return [{"commands": [self.choose_command(chance, key, other)]}]
             case "multi":
+                echo = [["ECHO", f"{next(self.values)}{HUGE_MARK}"]] * (chance.random() < 0.25)
                 return [
                     {
                         "commands": [
                             self.choose_command(chance, key, other),
                             self.choose_command(chance, other, key),
+                            *echo,
                         ],
                         "multi": True,
                     }

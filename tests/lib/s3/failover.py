@@ -31,19 +31,25 @@ class StallingLine(Line):
 
 
 @contextlib.contextmanager
-def with_stalls(context):
-    """The servers, and stalled(pairs): meanwhile the first of each pair gets no byte to the second."""
-    servers, held, change = context.prepare(), set(), threading.Condition()
+def with_stalls(context, **options):
+    """The servers, and stalled(pairs): meanwhile the first of each pair gets no byte to the second.
+    With resets="at once" a connection closes when it has bytes to hold, and with "at the end" it loses them then."""
+    servers, held, change = context.prepare(**options), set(), threading.Condition()
+    stall = {"resets": None}
 
     def gate(sender, receiver):
         def wait(is_lane):
             with change:
-                change.wait_for(lambda: (sender, receiver, is_lane) not in held)
+                resets = stall["resets"] if (sender, receiver, is_lane) in held else None
+                change.wait_for(lambda: resets == "at once" or (sender, receiver, is_lane) not in held)
+            if resets:
+                raise ConnectionResetError
 
         return wait
 
     @contextlib.contextmanager
-    def stalled(pairs, only_lanes=False):
+    def stalled(pairs, only_lanes=False, resets=None):
+        stall["resets"] = resets
         held.update((servers[a], servers[b], is_lane) for a, b in pairs for is_lane in (True, only_lanes))
         try:
             yield

@@ -60,6 +60,9 @@ func (k *key) increment() string {
 }
 
 func (db *database) runCommand(client int, words []string) string {
+	if words[0] == "ECHO" {
+		return bulk(words[1])
+	}
 	switch k := db.find(words[1]); words[0] {
 	case "GET":
 		if k.value == "" {
