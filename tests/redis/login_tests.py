@@ -85,7 +85,7 @@ def a_configured_user_named_default_gets_in_by_each_form(context):
                         wrong = [(*login, "wrong"), (*login, ""), (*login, "t"), ("PING",)]
                         assert client.pipeline(wrong) == [WRONGPASS] * 3 + [NOAUTH]
                         assert not isinstance(client.call(*login, password), Error), login
-                        assert users_in_list(client) == ["default"]
+                        assert b" user=default " in client.call("CLIENT", "INFO")
             if conf == among:
                 with stranger(servers) as client:
                     client.ok("AUTH", "default", "app:app-secret")
