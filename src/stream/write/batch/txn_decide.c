@@ -1,5 +1,6 @@
 #include "stream/write/batch/txn_decide.h"
 
+#include "store/format/private_subject.h"
 #include "stream/message/stream_subjects.h"
 #include "stream/write/batch/stream_batch.h"
 #include "stream/write/object/put_guard.h"
@@ -76,6 +77,8 @@ ApiError txn_draft_member(Stream *stream, const TxnOp *op, const AuthorText *aut
                               LIT("message too large"));
     if (op->has_any_subject)
         return API_OK;
+    if (subject_is_private(op->subject) && !stream_takes_subject(stream, op->subject))
+        return invalid(stream->group.home->turn, LIT("no subject of the stream"));
     const ApiError error =
         stream_is_versioned(stream) ? version_guard_check(stream, &message) : API_OK;
     return api_failed(error) ? error : put_guard_check(stream, &message);
