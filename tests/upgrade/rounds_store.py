@@ -14,6 +14,7 @@ from lib.server import HANG_S
 
 LARGE = 80  # So many elements make trees, and keep the fixtures small.
 REPLY = b"a reply that only its receipt has"
+LARGE_REPLY = ("EVAL", "redis.call('incr', 'scripts') return string.rep('x', 70000)", 0)
 
 
 def prepare(binary, name):
@@ -53,9 +54,12 @@ def make(name, binary, folder, _steps, _look):
             fill(client, LARGE)
             client.ok("SET", "taken", REPLY)
             assert client.call("GETDEL", "taken") == REPLY
+        with servers.client(1) as client:  # Another server has other slots.
+            assert len(client.call(*LARGE_REPLY)) == 70000
         restart(servers, lambda member: member.stop())
         with servers.client() as client, servers.client(1, db=1) as other:
             go_on(client)
+            assert len(client.call(*LARGE_REPLY)) == 70000
             run(client, [("SADD", "gone", "x" * 3000, "y" * 3000)])
             run(client, [("DEL", "gone"), ("HSET", "small:hash", "late", 1), ("PERSIST", "plain")])
             run(other, [("RPUSH", "late", "x" * 3000, "y" * 3000), ("EXPIREAT", "late", 2**32)])

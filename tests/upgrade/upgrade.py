@@ -48,6 +48,7 @@ cluster-level12, key-cluster-level12 (level 12 in one checkpoint, and in the log
 cluster-removed, key-cluster-removed (level 13: the checkpoints have a server that was removed while it was silent),
 cluster-missed, key-cluster-missed (WITNESS of version 3 with a missed peer; the mark of a restored stream in the logs),
 cluster-rounds, key-cluster-rounds (the Redis port: rounds, receipts with replies, expiries, small collections and trees),
+cluster-slots, key-cluster-slots (the same at level 14: the receipts of slots, some with stand-ins),
 versions-killed (an S3 bucket with versions and lifecycle rules, in the checkpoint and behind it),
 plain-target, key-target (the target of two runs of `backup`: it is checked and restored, also to the time of the first run).
 named-target is a plain target whose BACKUP names its server and streams. repository-target has chunks and manifests.
@@ -536,7 +537,7 @@ def make_cluster(binary, name):
         os.mkdir(f"{folder}/store")
         steps = (lambda wire: cluster_store.fill(wire, ask, consumer, pull)), go_on
         kinds = {"filling": cluster_store.make_filling, "changed": cluster_store.make_changed, "clock": cluster_store.make_clock, "roster": cluster_store.make_roster,
-                 "placeholders": placeholders_store.make, "readers": readers_store.make, "regions": regions_store.make, "s3": s3_store.make, "keys": keys_store.make, "failover": failover_store.make, "policy": policy_store.make, "evacuated": lambda *args: evacuated_store.make(name, *args), "level12": lambda *args: level_store.make(name, *args), "removed": lambda *args: removed_store.make(name, *args), "rounds": lambda *args: rounds_store.make(name, *args), "missed": lambda *args: missed_store.make(name, *args), "jumped": lambda *args: jumped_store.make(name, *args), "shared": cluster_store.make_shared, "operations": cluster_store.make_operations, "transactions": cluster_store.make_transactions}
+                 "placeholders": placeholders_store.make, "readers": readers_store.make, "regions": regions_store.make, "s3": s3_store.make, "keys": keys_store.make, "failover": failover_store.make, "policy": policy_store.make, "evacuated": lambda *args: evacuated_store.make(name, *args), "level12": lambda *args: level_store.make(name, *args), "removed": lambda *args: removed_store.make(name, *args), "rounds": lambda *args: rounds_store.make(name, *args), "slots": lambda *args: rounds_store.make(name, *args), "missed": lambda *args: missed_store.make(name, *args), "jumped": lambda *args: jumped_store.make(name, *args), "shared": cluster_store.make_shared, "operations": cluster_store.make_operations, "transactions": cluster_store.make_transactions}
         make_stores = kinds.get(name.rsplit("-", 1)[1], cluster_store.make)
         pack(name, folder, make_stores(binary, f"{folder}/store", steps, look))
 
@@ -707,7 +708,7 @@ def check_store(binary, name, folder, want):
 def check_fixture(binary, file):
     name = file.split(".")[0]
     if "-cluster-" in name:
-        stores = {"placeholders": placeholders_store, "readers": readers_store, "regions": regions_store, "s3": s3_store, "keys": keys_store, "failover": failover_store, "policy": policy_store, "evacuated": evacuated_store, "jumped": jumped_store, "level12": level_store, "missed": missed_store, "removed": removed_store, "rounds": rounds_store}.get(name.rsplit("-", 1)[1], cluster_store)
+        stores = {"placeholders": placeholders_store, "readers": readers_store, "regions": regions_store, "s3": s3_store, "keys": keys_store, "failover": failover_store, "policy": policy_store, "evacuated": evacuated_store, "jumped": jumped_store, "level12": level_store, "missed": missed_store, "removed": removed_store, "rounds": rounds_store, "slots": rounds_store}.get(name.rsplit("-", 1)[1], cluster_store)
         wrong = list(stores.check(binary, f"{FIXTURES}/{file}", look, differences))
     elif "-grants-" in name:
         wrong = list(grants_store.check(binary, f"{FIXTURES}/{file}", differences))
