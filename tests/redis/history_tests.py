@@ -16,6 +16,7 @@ import time
 from lib.cluster.rig import ask
 from lib.resp.histories import BUCKET, Recorder, Workers, log_in, talk
 from lib.resp.history_commands import READS, KeyPair
+from lib.resp.waiter_line import WaiterLine
 from lib.s3.deployments import LEADER_WAIT_S
 from lib.s3.failover import with_stalls
 from lib.server import until
@@ -157,13 +158,18 @@ class Faults:
             (self.step_down, "leader"),
             (self.kill_all, "leader"),
         ]
+        orders = []
+        self.until_written([0, 1, 2])
         for fault, role in self.chance.sample(plan, len(plan)):
-            self.until_written([0, 1, 2])
             leader = self.servers.leader()
             victim = leader if role == "leader" else self.chance.choice(others(leader))
             print(f"{time.monotonic_ns()}: {fault.__name__}, server {victim}, a {role}", flush=True)
-            fault(victim)
-        self.until_written([0, 1, 2])
+            with WaiterLine(self.servers, self.chance) as line:
+                fault(victim)
+                self.until_written([0, 1, 2])
+                orders.append(line.is_served_in_order())
+        # A waiter loses its place while its server is silent, and a busy machine has more elections.
+        assert orders.count(True) > 2 * orders.count(False), orders
 
 
 def others(at):

@@ -100,6 +100,7 @@ const ClusterMutant cluster_mutants[CLUSTER_MUTATIONS] = {
                                            "large_reply_does_not_reach_its_sender"},
     [RUN_OVERTAKEN_ATTEMPTS] = {"run a lost Redis call beside its repeat",
                                 "repeat_meets_its_lost_attempt"},
+    [LET_WOKEN_WAITERS_RACE] = {"let woken Redis clients race", "waiters_are_served_in_order"},
     [RUN_EXPIRED_CALLS] = {"run a Redis call after its fence", "fence_expires_in_the_queue"},
     [RUN_ROUND_WITHOUT_PAUSE] = {"run a Redis round beside entries in flight",
                                  "rounds_meet_faults"},

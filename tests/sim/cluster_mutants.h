@@ -64,6 +64,7 @@ typedef enum ClusterMutation {
     RUN_EXPIRED_CALLS,
     RUN_ROUND_WITHOUT_PAUSE,
     ANSWER_CALL_WITHOUT_QUORUM,
+    LET_WOKEN_WAITERS_RACE,
     CLUSTER_MUTATIONS
 } ClusterMutation;
 

@@ -3,6 +3,7 @@
 #include "journal/queued_pause.h"
 #include "object/answer_ahead.h"
 #include "object/object_fence.h"
+#include "redis/database_private.h"
 #include "stream/write/batch/round_entry.h"
 #include "stream/write/object/slot_receipts.h"
 
@@ -36,6 +37,11 @@ void mutant_fence_note_arrival(const OpenCall *open, Stream *stream) {
 WRAP(object_call_has_expired);
 bool mutant_object_call_has_expired(const ApiCall *call, const Stream *stream) {
     return cluster_mutation != RUN_EXPIRED_CALLS && real_object_call_has_expired(call, stream);
+}
+
+WRAP(waiters_are_before);
+bool mutant_waiters_are_before(Unit *unit, Slice name, CollectionType type) {
+    return cluster_mutation != LET_WOKEN_WAITERS_RACE && real_waiters_are_before(unit, name, type);
 }
 
 /* ---- a round without its pause, and without the assertions that would end the server ---- */

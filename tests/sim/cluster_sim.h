@@ -48,6 +48,7 @@ extern const ClusterScenario cluster_region_scenarios[];
 extern const ClusterScenario cluster_read_replica_scenarios[];
 extern const ClusterScenario cluster_failover_scenarios[];
 extern const ClusterScenario cluster_redis_scenarios[];
+extern const ClusterScenario cluster_redis_waiter_scenarios[];
 extern const ClusterScenario cluster_restart_scenarios[];
 extern const ClusterScenario cluster_return_scenarios[];
 extern const ClusterScenario cluster_expiry_scenarios[];

@@ -17,22 +17,17 @@ enum { MUTANT_SEEDS = 500, SCENARIO_SEEDS = 5, PROBLEM_BYTES = 512 };
 
 static const ClusterScenario random_run = {"", cluster_run_random};
 static const ClusterScenario *const scenario_lists[] = {
-    cluster_scenarios,           cluster_loss_scenarios,
-    cluster_operator_scenarios,  cluster_rot_scenarios,
-    cluster_state_scenarios,     cluster_consumer_scenarios,
-    cluster_account_scenarios,   cluster_clock_scenarios,
-    cluster_read_scenarios,      cluster_disk_scenarios,
-    cluster_pair_scenarios,      cluster_erase_scenarios,
-    cluster_txn_scenarios,       cluster_stale_scenarios,
-    cluster_last_copy_scenarios, cluster_host_scenarios,
-    cluster_region_scenarios,    cluster_read_replica_scenarios,
-    cluster_dedup_scenarios,     cluster_wide_scenarios,
-    cluster_restart_scenarios,   cluster_return_scenarios,
-    cluster_handoff_scenarios,   cluster_healing_scenarios,
-    cluster_object_scenarios,    cluster_failover_scenarios,
-    cluster_sync_scenarios,      cluster_delivery_scenarios,
-    cluster_link_scenarios,      cluster_expiry_scenarios,
-    cluster_redis_scenarios,     NULL};
+    cluster_scenarios,          cluster_loss_scenarios,         cluster_operator_scenarios,
+    cluster_rot_scenarios,      cluster_state_scenarios,        cluster_consumer_scenarios,
+    cluster_account_scenarios,  cluster_clock_scenarios,        cluster_read_scenarios,
+    cluster_disk_scenarios,     cluster_pair_scenarios,         cluster_erase_scenarios,
+    cluster_txn_scenarios,      cluster_stale_scenarios,        cluster_last_copy_scenarios,
+    cluster_host_scenarios,     cluster_region_scenarios,       cluster_read_replica_scenarios,
+    cluster_dedup_scenarios,    cluster_wide_scenarios,         cluster_restart_scenarios,
+    cluster_return_scenarios,   cluster_handoff_scenarios,      cluster_healing_scenarios,
+    cluster_object_scenarios,   cluster_failover_scenarios,     cluster_sync_scenarios,
+    cluster_delivery_scenarios, cluster_link_scenarios,         cluster_expiry_scenarios,
+    cluster_redis_scenarios,    cluster_redis_waiter_scenarios, NULL};
 
 /* Returns how many failed. */
 static unsigned run_seeds(const ClusterScenario *scenario, uint64_t first, uint64_t count,

@@ -109,7 +109,7 @@ if has_clusters
   mutated_calls += ['bucket_change_refuse_outdated', 'object_chunks_release', 'object_commit']
   mutated_calls += ['chunk_sweep_release', 'stream_is_cut_off_read_replica', 'sequence_jump_is_wanted']
   mutated_calls += ['slot_receipts_find', 'slot_receipts_first', 'slot_receipts_load', 'object_call_has_expired', 'answer_ahead_send', 'fence_note_arrival']
-  mutated_calls += ['journal_queue_pause', 'round_entry_apply', 'round_entry_propose']
+  mutated_calls += ['journal_queue_pause', 'round_entry_apply', 'round_entry_propose', 'waiters_are_before']
   cluster_sim_test = executable(
     'cluster_sim_test',
     'cluster_sim_test.c',
@@ -135,6 +135,7 @@ if has_clusters
     'cluster_redis_mutants.c',
     'cluster_redis_rivals.c',
     'cluster_redis_scenarios.c',
+    'cluster_redis_waiter_scenarios.c',
     'cluster_region_scenarios.c',
     'cluster_regions.c',
     'cluster_restart_scenarios.c',
