@@ -9,6 +9,7 @@ import tempfile
 from lib.certs import Certs
 from lib.cluster.levels import OWN_LEVEL, lift_pin, pin, until_level
 from lib.cluster.replicas import wipe
+from lib.cluster.repositories import as_admin, tool
 from lib.cluster.rig import SYSTEM, ask
 from lib.resp.production import production
 from lib.resp.sentinel import address_of, client_of, clients_of, lead_meta_group, master_among, master_of, meta_leader, named, until_agreed
@@ -301,6 +302,22 @@ def a_server_without_a_majority_fails_the_checks_and_names_nobody_until_a_rescue
             assert checks(client) == FAILED and named(client) is None
             ask(system, "META.RESCUE", {"quorum_needed": 1})
             assert master_of(servers, [survivor]) is survivor and checks(client) == PASSED
+
+
+@test(servers=(3,))
+def a_restored_cluster_has_a_master_and_replaces_it(context):
+    with tempfile.TemporaryDirectory() as folder, context.start(conf=ACCOUNTS + f'backup {{ to: "{folder}", every: off }}\n') as servers:
+        master_of(servers)
+        as_admin(servers[0], "backup", "--cluster")
+        for server in servers:
+            wipe(server)
+        for server in servers:
+            tool(server, "restore")
+            server.start()
+        servers.until_ready()
+        master = master_of(servers)
+        master.kill()
+        master_of(servers, but(servers, master))
 
 
 @test(servers=(3,))
