@@ -46,6 +46,7 @@ cluster-evacuated, key-cluster-evacuated (evacuated servers, in the checkpoint a
 cluster-jumped, key-cluster-jumped (restored at level 11: jumps in checkpoints, index files and the log),
 cluster-level12, key-cluster-level12 (level 12 in one checkpoint, and in the logs of the other servers),
 cluster-removed, key-cluster-removed (level 13: the checkpoints have a server that was removed while it was silent),
+cluster-master, key-cluster-master (level 14 and Sentinel's master, in one checkpoint and in the logs of the other servers),
 cluster-missed, key-cluster-missed (WITNESS of version 3 with a missed peer; the mark of a restored stream in the logs),
 cluster-rounds, key-cluster-rounds (the Redis port: rounds, receipts with replies, expiries, small collections and trees),
 cluster-slots, key-cluster-slots (the same at level 14: the receipts of slots, some with stand-ins),
@@ -73,6 +74,7 @@ import keys_store  # noqa: E402
 import leases_store  # noqa: E402
 import level_store  # noqa: E402
 import markers_store  # noqa: E402
+import master_store  # noqa: E402
 import missed_store  # noqa: E402
 import placeholders_store  # noqa: E402
 import policy_store  # noqa: E402
@@ -537,7 +539,7 @@ def make_cluster(binary, name):
         os.mkdir(f"{folder}/store")
         steps = (lambda wire: cluster_store.fill(wire, ask, consumer, pull)), go_on
         kinds = {"filling": cluster_store.make_filling, "changed": cluster_store.make_changed, "clock": cluster_store.make_clock, "roster": cluster_store.make_roster,
-                 "placeholders": placeholders_store.make, "readers": readers_store.make, "regions": regions_store.make, "s3": s3_store.make, "keys": keys_store.make, "failover": failover_store.make, "policy": policy_store.make, "evacuated": lambda *args: evacuated_store.make(name, *args), "level12": lambda *args: level_store.make(name, *args), "removed": lambda *args: removed_store.make(name, *args), "rounds": lambda *args: rounds_store.make(name, *args), "slots": lambda *args: rounds_store.make(name, *args), "missed": lambda *args: missed_store.make(name, *args), "jumped": lambda *args: jumped_store.make(name, *args), "shared": cluster_store.make_shared, "operations": cluster_store.make_operations, "transactions": cluster_store.make_transactions}
+                 "placeholders": placeholders_store.make, "readers": readers_store.make, "regions": regions_store.make, "s3": s3_store.make, "keys": keys_store.make, "failover": failover_store.make, "policy": policy_store.make, "evacuated": lambda *args: evacuated_store.make(name, *args), "level12": lambda *args: level_store.make(name, *args), "removed": lambda *args: removed_store.make(name, *args), "rounds": lambda *args: rounds_store.make(name, *args), "slots": lambda *args: rounds_store.make(name, *args), "master": lambda *args: master_store.make(name, *args), "missed": lambda *args: missed_store.make(name, *args), "jumped": lambda *args: jumped_store.make(name, *args), "shared": cluster_store.make_shared, "operations": cluster_store.make_operations, "transactions": cluster_store.make_transactions}
         make_stores = kinds.get(name.rsplit("-", 1)[1], cluster_store.make)
         pack(name, folder, make_stores(binary, f"{folder}/store", steps, look))
 
@@ -708,7 +710,7 @@ def check_store(binary, name, folder, want):
 def check_fixture(binary, file):
     name = file.split(".")[0]
     if "-cluster-" in name:
-        stores = {"placeholders": placeholders_store, "readers": readers_store, "regions": regions_store, "s3": s3_store, "keys": keys_store, "failover": failover_store, "policy": policy_store, "evacuated": evacuated_store, "jumped": jumped_store, "level12": level_store, "missed": missed_store, "removed": removed_store, "rounds": rounds_store, "slots": rounds_store}.get(name.rsplit("-", 1)[1], cluster_store)
+        stores = {"placeholders": placeholders_store, "readers": readers_store, "regions": regions_store, "s3": s3_store, "keys": keys_store, "failover": failover_store, "policy": policy_store, "evacuated": evacuated_store, "jumped": jumped_store, "level12": level_store, "master": master_store, "missed": missed_store, "removed": removed_store, "rounds": rounds_store, "slots": rounds_store}.get(name.rsplit("-", 1)[1], cluster_store)
         wrong = list(stores.check(binary, f"{FIXTURES}/{file}", look, differences))
     elif "-grants-" in name:
         wrong = list(grants_store.check(binary, f"{FIXTURES}/{file}", differences))

@@ -206,7 +206,8 @@ void redis_master_on_message(RedisMaster *master, Slice server, Slice body) {
 
 /* ---- the meta leader's choice ---- */
 
-/* Proposes one change at a time, so that each is judged by a catalog that has the last one. */
+/* Looks for a member that should be the master of its region, and is not. Proposes one change at a
+ * time, so that each is judged by a catalog that has the last one. */
 static void choose(RedisMaster *master, const PortReport *own) {
     Catalog *catalog = master->catalog;
     PortReport room[META_REPLICAS_MAX];
@@ -215,7 +216,6 @@ static void choose(RedisMaster *master, const PortReport *own) {
     for (size_t i = 0; (member = members_at(catalog->members, i)); i++) {
         const Member *recorded = members_redis_master(catalog->members, member);
         const uint32_t before = recorded ? recorded->server->number : 0;
-        /* Each region is judged once: when its next master comes up. */
         if (member == recorded || master_choose(list_reports(master, member, own, room), before) !=
                                       member->server->number)
             continue;
