@@ -239,6 +239,22 @@ def a_step_down_costs_less_than_the_waiters_did_when_they_came(context):
         assert sorted(int(waiter.read()[1]) for waiter in waiters) == list(range(count))
 
 
+@test(servers=(1,), heavy=True)
+def waiters_do_not_count_as_open_requests_of_the_API(context):
+    count = 10_100
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    with context.start() as servers, contextlib.ExitStack() as stack:
+        wires = [stack.enter_context(servers.wire()) for _ in range(16)]  # Some share the bucket's worker.
+        observer = stack.enter_context(servers.client())
+        observer.ok("SET", "the bucket", "exists")
+        for _ in range(count):
+            stack.enter_context(servers.client()).send("BLPOP", "k", 0)
+        until(lambda: blocked(observer) == count, "all block")
+        assert observer.call("EXISTS", "k") == 0
+        for wire in wires:
+            assert wire.api("STREAM.INFO.KV_redis0")["state"]["messages"] == 1
+
+
 @test()
 def a_new_command_takes_only_what_the_waiters_leave(context):
     with (

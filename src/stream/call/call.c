@@ -34,12 +34,19 @@ bool api_has_room(const Api *api, const Account *account, size_t max) {
     return own < CALLS_ASSURED || api->calls + own * 4 * API_CALLS_MAX / max < 2 * API_CALLS_MAX;
 }
 
+/* The calls of the S3 and Redis ports have limits of their own. Each blocked Redis client has one,
+ * and would take the place of a request. */
+static void count(const ApiCall *call, int change) {
+    if (!call->endpoint || !call->endpoint->send)
+        api_count_call(call->js->api, call->account, change);
+}
+
 static void free_call(ApiCall *call) {
     ASSERT_HOME(call);
     if (call->endpoint && call->endpoint->on_end)
         call->endpoint->on_end(call);
     if (call->js->api) /* not while closing */
-        api_count_call(call->js->api, call->account, -1);
+        count(call, -1);
     memory_share_give_block(SHARE_HELD, call);
     mem_free(call);
 }
@@ -161,20 +168,20 @@ ApiCall *api_call_make(Api *api, Account *account, const ApiEndpoint *endpoint, 
         at += from[i].len;
     }
     memory_share_take_block(SHARE_HELD, call);
-    api_count_call(api, account, 1);
+    count(call, 1);
     return call;
 }
 
 void api_detach(ApiCall *call) {
     ASSERT_HOME(call);
-    api_count_call(call->js->api, call->account, -1);
+    count(call, -1);
 }
 
 void api_attach(ApiCall *call, Worker *here) {
     call->home = here;
     call->js = here->jetstream;
     call->account = bus_account(here->bus, account_index(call->account));
-    api_count_call(call->js->api, call->account, 1);
+    count(call, 1);
 }
 
 /* A request with a config takes 10 to 20 µs, others take a few. */
