@@ -60,9 +60,12 @@ void answer_ahead_on_call(JetStream *js, OpenCall *open) {
         send_to_asker(js, open, asked, stand_in, message.chunks);
         return;
     }
-    if (asked)
+    /* The leaders of many buckets may have more memory than this server. A refused call is
+     * repeated. */
+    const bool is_kept = asked && !memory_share_is_spent(SHARE_HELD);
+    if (is_kept)
         keep(asked, stand_in, message.chunks);
-    object_remote_answer_at_once(open, (ObjectResult){asked ? OBJECT_OK : OBJECT_NOT_DONE});
+    object_remote_answer_at_once(open, (ObjectResult){is_kept ? OBJECT_OK : OBJECT_NOT_DONE});
 }
 
 ObjectMessage answer_ahead_put_in(const OpenCall *open, ObjectMessage answer) {
