@@ -32,7 +32,7 @@ class Runner:
 
     def command(self, cluster):
         if self.program != "go":
-            return [INTERPRETERS[Path(self.program).suffix], FOLDER / self.program]
+            return [*INTERPRETERS[Path(self.program).suffix], FOLDER / self.program]
         binary = Path(cluster.folder, "go-jobs")
         if not binary.exists():
             subprocess.run(["go", "build", "-buildvcs=false", "-o", binary], cwd=FOLDER / "go", check=True)
