@@ -147,30 +147,31 @@ def skip_with_sanitizer(context):
 @test(heavy=True)
 def large_replies_of_many_databases_stay_within_the_memory(context):
     skip_with_sanitizer(context)
-    page, databases = b"p" * 1_000_000, 16
+    page, pages, databases = b"p" * 1_000_000, 14, 16
     servers = context.prepare()
     for member in servers:
         set_limit(member, LIMIT)
 
     def fetch(client, commands):
-        """A client is closed if the unread output of all is too much."""
+        """If the unread output of all is too much, a client is closed or gets OOM."""
         with contextlib.suppress(Closed, ConnectionError):
             reply = client.pipeline(commands)[-1]
-            assert not isinstance(reply, Error), reply
-            assert (reply if len(commands) == 1 else reply[1]) == [page] * (len(commands[-2:][0]) - 1)
+            if isinstance(reply, Error) and reply.code == "OOM":
+                return False
+            assert (reply if len(commands) == 1 else reply[1]) == [page] * pages
             return True
 
     with running(servers), concurrent.futures.ThreadPoolExecutor(2 * databases) as pool:
         for database in range(databases):
             with servers.client(db=database) as client:
                 client.ok("SET", "page", page)
-        read = ("MGET", *["page"] * 14)
+        read = ("MGET", *["page"] * pages)
         for commands in [read], [("MULTI",), ("INCR", "n"), read, ("EXEC",)]:
             with contextlib.ExitStack() as stack:
                 clients = [stack.enter_context(servers.client(db=n % databases)) for n in range(2 * databases)]
                 answered = list(pool.map(fetch, clients, [commands] * len(clients)))
-            print(f"{answered.count(True)} of {len(clients)} answered; peaks in MiB: {[peak(member) >> 20 for member in servers]}")
-            assert any(answered) and all(peak(member) < LIMIT for member in servers)
+            assert answered.count(True) > len(clients) / 2, answered
+            assert max(map(peak, servers)) < LIMIT
         for database in range(databases):
             with servers.client(db=database) as client:
                 assert answered[database::databases].count(True) <= int(client.call("GET", "n")) <= 2
