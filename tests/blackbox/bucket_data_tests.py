@@ -12,6 +12,7 @@ import time
 from datetime import UTC, datetime
 from pathlib import Path
 
+from lib import archive
 from lib.bucket_data import as_lines, bucket, environment, exported, keys_of, kv_config
 from lib.server import HANG_S, Server, until
 from lib.wire import Wire
@@ -260,9 +261,11 @@ def an_export_that_broke_off_is_not_taken_for_whole(context):
 
 @test()
 def entries_of_an_unknown_kind_are_reported(context):
-    with serving(context, old={"subjects": ["$KV.old.>", "pages.>"]}, new={}) as (server, wire):
+    with serving(context, new={}) as (server, wire):
+        config = kv_config("old", subjects=["$KV.old.>", "pages.>"])
+        of_a_later_release = (1, time.time_ns(), "$KV.old.queue", b"NATS/1.0\r\nHW-Type: graph\r\n\r\n", b"[]")
+        assert "error" not in archive.restore(wire, "KV_old", archive.v1("KV_old", config, [[of_a_later_release]]), config)
         put(wire, "old.plain", b"1")
-        put(wire, "old.queue", b"[]", {"HW-Type": "graph"})
         put(wire, "old.merged", b"2", {"KV-Operation": "MERGE"})
         wire.request("pages.1", b"3")
 

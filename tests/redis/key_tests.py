@@ -12,7 +12,7 @@ from lib.blackbox.index_files import index_files
 from lib.bucket_data import as_lines, bucket, keys_of
 from lib.cluster.backups import now, tool
 from lib.cluster.rig import ask, store
-from lib.resp.buckets import create_bucket
+from lib.resp.buckets import create_bucket, restore_with
 from lib.resp.deployments import ACCOUNTS, PASSWORD, USER
 from lib.resp.wire import Error
 from lib.server import HANG_S, until
@@ -286,8 +286,8 @@ def costly_patterns_and_oversized_strings_get_an_error(context):
 def values_with_a_type_are_no_strings_and_foreign_subjects_no_keys(context):
     with context.start() as servers, servers.client() as client, servers.wire() as wire:
         client.ok("SET", "s", "v")
+        restore_with(servers, [("$KV.redis0.odd", {"HW-Type": "%s%n\t$5"}, b"1")])
         store(wire, "$KV.redis0.h", '{"a":"1"}', {"HW-Type": "hash"})
-        store(wire, "$KV.redis0.odd", "1", {"HW-Type": "%s%n\t$5"})
         store(wire, "$KV.redis0.no+key", "2")
         refused = [("GET",), ("GETDEL",), ("GETEX",), ("GETSET", "v"), ("SET", "v", "GET"), ("APPEND", "v"), ("STRLEN",), ("INCR",),
                    ("INCRBYFLOAT", 1), ("GETRANGE", 0, 1), ("SETRANGE", 0, ""), ("GETBIT", 0), ("SETBIT", 0, 1), ("BITCOUNT",),

@@ -151,8 +151,6 @@ static void write_obstacle(const Import *import, const KeyLine *line, Buf *why) 
                    name, import->message_bytes_max);
     else if (fault)
         buf_append(why, slice_of_text(fault));
-    else if (key_unknown_kind(line->headers).len)
-        buf_append_lit(why, "HW-Type must be string, list, hash, set, zset or stream");
     else if (line->expires_ns && !import->allows_ttl)
         buf_printf(why,
                    "the key has an expiry, and %s allows none for single keys. Allow them with "

@@ -11,7 +11,7 @@ static const char *const FAULTS[COLLECTION_TYPES] = {
     [COLLECTION_HASH] = "HW-Type is hash, so the value must be a JSON object of one or more "
                         "strings, with each field once",
     [COLLECTION_ZSET] = "HW-Type is zset, so the value must be a JSON array of one or more pairs "
-                        "of strings, such as [[\"member\",\"1.5\"]]",
+                        "of strings, such as [[\"member\",\"1.5\"]], with each member once",
     [COLLECTION_STREAM] = "HW-Type is stream, so the value must be JSON with rising ids, such as "
                           "{\"last_id\":\"1-0\",\"entries\":[[\"1-0\",[\"field\",\"value\"]]]}",
 };
@@ -20,32 +20,28 @@ static bool is_any(void *cookie, const Element *element) {
     return true;
 }
 
-/* The port would count such a field twice, and delete only one. */
-static bool is_new_field(void *cookie, const Element *element) {
+/* The port would count a repeated field or member twice, and delete only one. */
+static bool is_new_name(void *cookie, const Element *element) {
     return !map_put(cookie, element->name, cookie);
 }
 
 static bool is_collection(Slice json, CollectionType type) {
     Arena *arena = arena_new_small();
-    Map fields = {0};
-    const bool is_read = collection_json_read(
-        json, type, arena, type == COLLECTION_HASH ? is_new_field : is_any, &fields, &(EntryId){0});
+    Map names = {0};
+    const bool has_pairs = type == COLLECTION_HASH || type == COLLECTION_ZSET;
+    const bool is_read = collection_json_read(json, type, arena, has_pairs ? is_new_name : is_any,
+                                              &names, &(EntryId){0});
 
-    map_done(&fields);
+    map_done(&names);
     arena_free(arena);
     return is_read;
 }
 
 static const char *find_fault_of_type(Slice name, Slice payload) {
-    if (slice_equal_ignoring_case(name, LIT("string")))
-        return "the types of HW-Type are in lower case";
-    for (CollectionType type = 0; type < COLLECTION_TYPES; type++) {
+    for (CollectionType type = 0; type < COLLECTION_TYPES; type++)
         if (slice_equal(name, COLLECTION_TYPE_NAMES[type]))
             return is_collection(payload, type) ? NULL : FAULTS[type];
-        if (slice_equal_ignoring_case(name, COLLECTION_TYPE_NAMES[type]))
-            return "the types of HW-Type are in lower case";
-    }
-    return NULL;
+    return "HW-Type must be string, list, hash, set, zset or stream, in lower case";
 }
 
 /* Repeated headers count as they do in redis/key_message.c. */

@@ -6,6 +6,6 @@
 #define REDIS_TYPE_HEADER LIT("HW-Type")
 #define REDIS_TREE_HEADER LIT("HW-Tree")
 
-/* Says why the put of a key is refused, or returns NULL. A type that this release does not know
- * passes, and so does a marker. Parses the whole payload of a collection. */
+/* Says why the put of a key is refused, or returns NULL. A marker passes.
+ * Parses the whole payload of a collection. */
 const char *typed_value_find_fault(Slice headers, Slice payload);
