@@ -9,17 +9,20 @@
 #include "journal/store_space.h"
 #include "redis/database_private.h"
 
-/* The reserve is this share of the bucket. Lists also stop growing so much before max_bytes. */
+/* Lists stop growing this share before max_bytes. */
 constexpr uint64_t WORKERS_SHARE = 16;
-constexpr uint64_t RESERVE_BYTES_MIN = 1024 * 1024;
-/* Full followers take the reserve without a say, so it is no more than a step of a small volume
- * (space_budget.h). */
-constexpr uint64_t RESERVE_BYTES_MAX = 4 * 1024 * 1024;
+/* A moved job may be there twice until the sweep frees its pages, so even a small bucket has room
+ * for several. Full followers take the reserve without a say, so it is no more than a step of a
+ * small volume (space_budget.h). */
+constexpr uint64_t RESERVE_BYTES = 4 * 1024 * 1024;
+/* The part for bookkeeping is this share of the bucket, since producers can take it too. */
+constexpr uint64_t BOOKKEEPING_SHARE = 32;
+constexpr uint64_t BOOKKEEPING_BYTES_MIN = 512 * 1024;
 
 /* What a unit does, which decides how much of the reserve it gets. */
 typedef enum Purpose {
     PRODUCES,   /* none */
-    KEEPS_BOOK, /* half: any other write beside a queue, such as a worker's heartbeat */
+    KEEPS_BOOK, /* a part: any other write beside a queue, such as a worker's heartbeat */
     TAKES,      /* all: it takes an element from a list or sorted set, or renames a key */
     EXPIRES,    /* no bound but the number of keys, as for deletes */
 } Purpose;
@@ -93,11 +96,12 @@ static Purpose purpose_of(const Unit *unit) {
 
 /* ---- the reserve ---- */
 
-static uint64_t reserve_bytes(const Stream *stream) {
-    const uint64_t bytes = stream->config->max_bytes > 0
-                               ? (uint64_t)stream->config->max_bytes / WORKERS_SHARE
-                               : most(stream->state.bytes / WORKERS_SHARE, RESERVE_BYTES_MIN);
-    return least(bytes, RESERVE_BYTES_MAX);
+static uint64_t reserve_bytes(const Stream *stream, Purpose purpose) {
+    const uint64_t share =
+        stream->config->max_bytes > 0
+            ? (uint64_t)stream->config->max_bytes / BOOKKEEPING_SHARE
+            : most(stream->state.bytes / BOOKKEEPING_SHARE, BOOKKEEPING_BYTES_MIN);
+    return purpose == TAKES ? RESERVE_BYTES : least(share, RESERVE_BYTES / 2);
 }
 
 /* Each bucket and each new leader has a reserve, so the server's own floors bound their sum. */
@@ -126,7 +130,7 @@ static bool draw(Unit *unit) {
     reserve->drawn_bytes = minus_or_zero(reserve->drawn_bytes, freed);
     reserve->bucket_bytes = stream->state.bytes;
     if (reserve->drawn_bytes + round->writes.bytes >
-        round->writes.replaced_bytes + reserve_bytes(stream) / (purpose == TAKES ? 1 : 2))
+        round->writes.replaced_bytes + reserve_bytes(stream, purpose))
         return false;
     round->has_drawn = true;
     return true;

@@ -153,9 +153,22 @@ def the_reserve_is_there_after_a_start_with_a_lower_limit_and_has_an_end(context
             assert client.call("LPUSH", "jobs", "x").code == "OOM"
             work_as_RQ(client, 0)
             greedy = "redis.call('RPOP', 'jobs') return redis.call('SET', KEYS[1], ARGV[1])"
-            assert 8 <= until_refused(client, lambda number: ("EVAL", greedy, 1, number, VALUE * 100)) <= 11
+            assert 39 <= until_refused(client, lambda number: ("EVAL", greedy, 1, number, VALUE * 100)) <= 42
             assert client.call("DEL", 0) == 1
             assert client.call("EVAL", greedy, 1, "again", VALUE * 90) == "OK"
+
+
+@test(servers=(1,))
+def workers_take_jobs_that_are_large_for_their_bucket_to_the_last(context):
+    for max_bytes, size, count in (2 * MIB, 100_000, 1), (2 * MIB, 900_000, 2), (16 * MIB, 1_000_000, 3):
+        with context.start() as servers, servers.client() as client:
+            create_bucket(servers, max_bytes=max_bytes)
+            jobs = [element(number, size) for number in range(count)]
+            assert client.call("RPUSH", "jobs", *jobs) == count
+            for at, job in enumerate(jobs):
+                until_refused(client, lambda number, at=at: ("SET", f"{at}:{number}", VALUE * 20))
+                assert client.call("BLMOVE", "jobs", "taken", "LEFT", "LEFT", 1) == job
+                assert client.call("LREM", "taken", 1, job) == 1
 
 
 @test(heavy=True)
