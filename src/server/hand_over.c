@@ -4,6 +4,7 @@
 #include "catalog/meta/redis_master.h"
 #include "catalog/meta/step_down.h"
 #include "cluster/link.h"
+#include "front/client/clients.h"
 #include "io/clock.h"
 #include "journal/raft/replica.h"
 
@@ -22,7 +23,9 @@ enum { EXTRA_GROUPS_MAX = 300 };
  * leave too. */
 static void visit(Gather *gather, Worker *here) {
     HandOver *hand_over = CONTAINER_OF(gather, HandOver, gather);
-    if (here->jetstream == NULL)
+    if (hand_over->is_closing)
+        hand_over->under_way += clients_close_when_answered(here->clients);
+    if (hand_over->is_closing || here->jetstream == NULL)
         return;
     hand_over->under_way += step_down_all(here->jetstream);
     hand_over->under_way += here->jetstream->ending_sets;
@@ -44,6 +47,14 @@ static uint64_t deadline_ns(const Worker *main, size_t groups) {
     return main->now_ns + HAND_OVER_NS + extra_ns + ELECTION_ROUND_TRIPS * rtt_ns;
 }
 
+/* A popped job would be lost with its reply. The clients stay until now, so that they are told of
+ * Sentinel's next master. */
+static void begin_closing(HandOver *hand_over, Worker *main) {
+    hand_over->is_running = hand_over->is_closing = true;
+    hand_over->fewest = SIZE_MAX;
+    timer_set(main, &hand_over->timer, main->now_ns);
+}
+
 static void finish(Gather *gather) {
     HandOver *hand_over = CONTAINER_OF(gather, HandOver, gather);
     Worker *main = gather->main;
@@ -57,6 +68,8 @@ static void finish(Gather *gather) {
     hand_over->under_way = 0;
     if (hand_over->is_running)
         timer_set(main, &hand_over->timer, main->now_ns + LOOK_NS);
+    else if (hand_over->done && !hand_over->is_closing)
+        begin_closing(hand_over, main);
     else if (hand_over->done)
         hand_over->done(hand_over->cookie);
 }

@@ -1,6 +1,6 @@
 /* HandOver: a server that leaves gives the lead of its groups to other servers first, so that
- * clients do not wait for elections. As Sentinel's master it also waits for its successor. On the
- * main worker. */
+ * clients do not wait for elections. As Sentinel's master it also waits for its successor. A server
+ * that stops then waits for the replies to its Redis clients' writes. On the main worker. */
 #pragma once
 
 #include "io/timer.h"
@@ -11,6 +11,7 @@ typedef struct HandOver { /* zero at first; private */
     Timer timer;
     bool is_running;
     bool is_stopping; /* done was set when this look began */
+    bool is_closing;  /* only the Redis clients are left */
     size_t under_way;
     size_t fewest; /* of all looks so far */
     uint64_t until_ns;

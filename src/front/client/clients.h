@@ -70,6 +70,10 @@ void clients_tell(Clients *main, const ClientOptions *options);
 void clients_lame_duck(Clients *main, uint64_t grace_ns, uint64_t duration_ns,
                        void (*done)(void *cookie), void *cookie);
 
+/* On each worker, while the links to other servers are still open: closes the clients whose dialect
+ * can delay a shutdown, each after its answer. Returns how many still wait for theirs. */
+size_t clients_close_when_answered(Clients *clients);
+
 /* Closes all; what is pending is flushed for at most flush_ns. Then done runs, on the main worker.
  * Ends a lame duck too. */
 void clients_shutdown(Clients *main, uint64_t flush_ns, void (*done)(void *cookie), void *cookie);

@@ -248,6 +248,29 @@ static Client *next_to_close(Clients *clients) {
     return NULL;
 }
 
+static bool may_delay_shutdown(const Client *client) {
+    return client->dialect && client->dialect->ops->delays_shutdown;
+}
+
+/* False: the client is closed later. */
+static bool close_if_answered(Client *client) {
+    if (may_delay_shutdown(client) && client->dialect->ops->delays_shutdown(client))
+        return false;
+    client_close(client, CLOSE_SHUTDOWN, NULL);
+    return true;
+}
+
+size_t clients_close_when_answered(Clients *clients) {
+    size_t waiting = 0;
+    uint64_t cid;
+    void *client;
+
+    for (size_t i = 0; map64_next(&clients->by_cid, &i, &cid, &client);)
+        if (client_is_open(client) && may_delay_shutdown(client))
+            waiting += !close_if_answered(client);
+    return waiting;
+}
+
 static void close_request_clients(Clients *clients) {
     RequestClient *each;
     for (size_t i = 0; (each = request_clients_next(clients, &i));)
@@ -268,7 +291,7 @@ void clients_on_closing_timer(Timer *timer) {
             clients->closing_at = 0; /* some moved while others left */
             continue;
         }
-        client_close(client, CLOSE_SHUTDOWN, NULL);
+        (void)close_if_answered(client);
         share--;
     }
     if (left_ns == 0)

@@ -38,6 +38,9 @@ typedef struct DialectOps {
 
     /* As ConnOps.on_hung_up. It may be NULL. */
     void (*on_hung_up)(Client *client);
+    /* The server is about to stop. True: a write is under way, and the dialect closes the client
+     * when that has its answer. May be NULL, and may be asked again. */
+    bool (*delays_shutdown)(Client *client);
 } DialectOps;
 
 struct ClientDialect {

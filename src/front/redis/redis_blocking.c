@@ -183,6 +183,10 @@ void redis_block(RedisConnection *connection, Slice keys) {
         try_later(blocked);
 }
 
+bool redis_is_asleep(const RedisConnection *connection) {
+    return connection->blocked && !connection->blocked->is_sent_again;
+}
+
 void redis_blocked_on_hung_up(RedisConnection *connection) {
     if (connection->blocked)
         client_close(connection->client, CLOSE_CLIENT, NULL);

@@ -12,3 +12,5 @@ void redis_unblock(RedisConnection *connection, bool is_answered);
 /* These two close a blocked connection if its client has left, or may not run its call any more. */
 void redis_blocked_on_hung_up(RedisConnection *connection);
 void redis_blocked_recheck(RedisConnection *connection);
+/* A command blocks, and its call is not under way. */
+bool redis_is_asleep(const RedisConnection *connection);

@@ -279,6 +279,10 @@ static void on_hung_up(Client *client) {
     redis_blocked_on_hung_up(connection_of(client));
 }
 
+static bool delays_shutdown(Client *client) {
+    return redis_pipeline_delays_shutdown(connection_of(client));
+}
+
 static bool recheck_next(Client *client, size_t *at) {
     connection_of(client)->knows_database = false;
     redis_recheck_subscriptions(connection_of(client));
@@ -354,6 +358,7 @@ ClientDialect *redis_connection_new(RedisPort *port) {
         .on_login_due = on_login_due,
         .on_input_end = on_input_end,
         .on_hung_up = on_hung_up,
+        .delays_shutdown = delays_shutdown,
     };
     RedisConnection *connection = mem_zalloc(sizeof *connection);
 

@@ -119,7 +119,7 @@ static void on_answer(RedisCall *call, const RedisAnswer *answer) {
     RedisPipeline *pipeline = &connection->pipeline;
 
     pipeline->is_sent = false;
-    if (answer->is_undone && redis_call_first_blocks(call, &(uint64_t){0})) {
+    if (answer->is_undone && !pipeline->is_last && redis_call_first_blocks(call, &(uint64_t){0})) {
         block(connection, (Slice){0});
         return;
     }
@@ -136,6 +136,10 @@ static void on_answer(RedisCall *call, const RedisAnswer *answer) {
         return;
     }
     redis_publish_answered(connection, answer->published);
+    if (pipeline->is_last) {
+        client_close(connection->client, CLOSE_SHUTDOWN, NULL);
+        return;
+    }
     if (answer->watched.len) {
         buf_append(&connection->multi.watched, answer->watched);
         redis_count_kept(connection);
@@ -197,6 +201,13 @@ void redis_pipeline_on_drained(RedisConnection *connection) {
         !redis_is_behind(connection) &&
         (connection->knows_database || redis_pipeline_recheck(connection)))
         redis_pipeline_send(connection);
+}
+
+bool redis_pipeline_delays_shutdown(RedisConnection *connection) {
+    RedisPipeline *pipeline = &connection->pipeline;
+
+    pipeline->is_last = pipeline->is_sent && pipeline->call.writes && !redis_is_asleep(connection);
+    return pipeline->is_last;
 }
 
 bool redis_pipeline_has_room(RedisConnection *connection, size_t bytes) {

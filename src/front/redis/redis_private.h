@@ -92,6 +92,7 @@ typedef struct RedisPipeline {
     uint64_t sent_ns;
     bool ends_call;       /* Nothing more is added to it. */
     bool ends_with_watch; /* That is its last unit. */
+    bool is_last;         /* the connection closes after the next answer */
     size_t units_added, units_answered;
     Buf later;       /* These are own replies that wait for those of earlier units. */
     size_t later_at; /* So many of its bytes have gone out. */
@@ -216,6 +217,8 @@ void redis_pipeline_send(RedisConnection *connection);
 /* False: the login may not run its call any more, and this has closed the connection. */
 bool redis_pipeline_recheck(RedisConnection *connection);
 void redis_pipeline_on_drained(RedisConnection *connection);
+/* As DialectOps.delays_shutdown. */
+bool redis_pipeline_delays_shutdown(RedisConnection *connection);
 void redis_pipeline_done(RedisConnection *connection);
 
 /* ---- redis_select.c ---- */
