@@ -9,7 +9,7 @@ unless you have named hosts. It stops at the first failure, and you can run it a
   --package FILE  Install this Debian package on each new host first
   --restart       Also restart the running servers, one at a time
   --upgrade FILE  Copy no files, but install this package on one host at a time. It may be an
-                  earlier release, as long as max_cluster_level has kept that release's level
+                  earlier release, as long as the cluster is pinned to that release's level
   --restore       Stop the servers, move their data aside, and restore their backups. It takes
                   --at TIME and --history ID of `holdwater restore`, and starts no server
   --wait MINUTES  How long each wait for `holdwater status` may last (10)
