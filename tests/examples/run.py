@@ -109,7 +109,7 @@ def key_files(folder, servers):
     until_level(servers[0], 11)
     commands = re.findall(r"(?m)^    (NATS_USER=.* key create .*)", (EXAMPLES / "README.md").read_text())
     output_of(["bash", "-ec", "\n".join(commands).replace("./run", servers[0].binary)], folder, servers)
-    return [command.rpartition(">")[2] for command in commands]
+    return [command.rpartition("--out ")[2] for command in commands]
 
 
 def login_of(server):
