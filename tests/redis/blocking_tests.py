@@ -175,8 +175,11 @@ def the_order_outlasts_the_leader_and_ignores_the_clocks_of_other_servers(contex
 
         def order():
             line_up(waiters, observers, ["BLPOP k 0"] * len(waiters))
+            leader = servers.leader()
             with servers.wire() as wire:
                 ask(wire, "STREAM.LEADER.STEPDOWN.KV_redis0")
+            # Waiters that the old leader has woken are under way, and race.
+            until(lambda: servers.leader() != leader, "the next leader")
             observers[0].call("RPUSH", "k", *range(len(waiters)))
             return [int(waiter.read()[1]) for waiter in waiters]
 
