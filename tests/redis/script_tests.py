@@ -439,7 +439,7 @@ def a_missing_or_lying_program_gets_an_error(context):
 @test(servers=(1,))
 def malloc_may_ask_for_huge_pages_and_a_kill_by_the_filter_is_logged(context):
     """The first setting is the default of glibc 2.43 on arm64."""
-    large = "local t = {} for i = 1, 30000 do t[i] = ('x'):rep(100) .. i end return #table.concat(t) > 3e6"
+    large = "local t = {} for i = 1, 300 do t[i] = i .. ('x'):rep(10000) end return #table.concat(t) > 3e6"
     real = Path(context.binary).resolve().with_name("holdwater-lua")
     with tempfile.TemporaryDirectory() as folder:
         context.binary = shutil.copy(context.binary, folder)
