@@ -51,8 +51,9 @@ def unreleased() -> list[str]:
     """Since the last release. Without its commit, any file may have changed."""
     if is_in_history(RELEASES[-1]):
         return _since(RELEASES[-1].commit)
-    tests = [str(path.relative_to(ROOT)) for path in ROOT.glob("tests/*/*.py")]
-    return c_files(".c", ".h") + tests
+    others = ("tests/*/*.py", "console/tests/*.js", "src/*/Cargo.toml")
+    paths = [path for pattern in others for path in ROOT.glob(pattern)]
+    return c_files(".c", ".h") + [str(path.relative_to(ROOT)) for path in paths]
 
 
 def steps_of(changed: list[str]) -> set[str]:

@@ -14,7 +14,7 @@ from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from checking import promise, unchanged
+from checking import promise, slow, unchanged
 from checking.build import CACHE, LAYER, RELEASES, SANITIZE, Build, Release, is_in_history, llvm
 from checking.command import DEPS, PYTHON, ROOT, CpuBudget, run, say
 from checking.kinds import JOBS, Context, command, commands, meson, rounds, runner
@@ -77,6 +77,9 @@ def lint(context: Context) -> None:
         where = ["--manifest-path", manifest]
         form = ["cargo", "fmt", "--check", *where]
         command(context, "lint", f"rustfmt {manifest}", form)
+        crate = Path(manifest).parent
+        if context.is_ci and not any(crate in Path(file).parents for file in context.unreleased):
+            continue  # clippy compiles all that the crate uses
         words = ["cargo", "clippy", "--quiet", "--locked", "--all-targets", *where]
         target = {"CARGO_TARGET_DIR": str(ROOT / "build/clippy")}
         command(context, "lint", f"clippy {manifest}", [*words, "--", "-Dwarnings"], target)
@@ -323,6 +326,12 @@ def blackbox(context: Context) -> None:
 
 
 def console(context: Context) -> None:
+    """Each test in Chromium is slow, so CI chooses among whole files."""
+    if context.is_ci:
+        files = sorted(ROOT.glob("console/tests/*.test.js"))
+        chosen = set(files[code_checksum() % slow.CI_PARTS :: slow.CI_PARTS])
+        chosen |= {ROOT / file for file in context.unreleased}.intersection(files)
+        context.parts["console"] = sorted(file.name for file in chosen)
     binary = _server(context, "console")
     if binary:
         runner(context, "console", ["node", "console/tests/run.js", "--binary", binary])
