@@ -9,10 +9,10 @@ LISTED = ROOT / "tests/slow.txt"
 MEASURED = ROOT / "build/slow.txt"
 CPU_S_MAX = 1.0
 CI_PARTS = 4
-# Their runners take --slow.
+# Their runners take --slow. The rolling upgrades are few, and stay whole.
 STEPS = (
     *("blackbox", "cluster", "upgrade", "examples"),
-    *("interop", "lives", "operations", "redis", "rolling", "s3"),
+    *("interop", "lives", "operations", "redis", "s3"),
 )
 WHOLE_IN_CI = ("upgrade",)
 
