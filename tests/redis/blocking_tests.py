@@ -247,13 +247,16 @@ def waiters_do_not_count_as_open_requests_of_the_API(context):
     count = 10_100
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     with context.start() as servers, contextlib.ExitStack() as stack:
-        wires = [stack.enter_context(servers.wire()) for _ in range(16)]  # Some share the bucket's worker.
+        spares = [stack.enter_context(servers.wire()) for _ in range(16)]  # A wire needs a low descriptor.
         observer = stack.enter_context(servers.client())
         observer.ok("SET", "the bucket", "exists")
         for _ in range(count):
             stack.enter_context(servers.client()).send("BLPOP", "k", 0)
         until(lambda: blocked(observer) == count, "all block")
         assert observer.call("EXISTS", "k") == 0
+        for spare in spares:  # Nobody has answered their pings meanwhile.
+            spare.socket.close()
+        wires = [stack.enter_context(servers.wire()) for _ in range(16)]  # Some share the bucket's worker.
         for wire in wires:
             assert wire.api("STREAM.INFO.KV_redis0")["state"]["messages"] == 1
 
